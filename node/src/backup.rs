@@ -47,6 +47,17 @@ pub(crate) enum BackupError {
     #[error("the backup is of cluster {backup}, but the master key belongs to cluster {key}")]
     OtherKey { backup: String, key: ClusterId },
     #[error(
+        "{} holds a master key, which is never overwritten; --new-key needs a node with empty \
+         folders and no key, so move the file to a safe place",
+        .0.display()
+    )]
+    KeyInPlace(PathBuf),
+    #[error(
+        "the join secret must change with the key: {0}. Give all nodes a new secret yourself, and \
+         repeat this with `--set rpc.join_secret_file=`"
+    )]
+    JoinSecretKept(FileError),
+    #[error(
         "no configured folder holds a device; mount the disks, or join this machine as a new node \
          after the restore"
     )]

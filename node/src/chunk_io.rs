@@ -25,6 +25,7 @@ mod groups;
 mod horizons;
 mod instance_ids;
 pub mod limits;
+pub(crate) mod md5_check;
 mod md5_lanes;
 mod memory;
 pub mod metrics;

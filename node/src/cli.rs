@@ -25,6 +25,7 @@ mod people;
 mod progress;
 mod purge;
 mod raft;
+mod ready;
 mod recover;
 mod restore;
 mod restore_cluster;
@@ -32,6 +33,7 @@ mod s3_key;
 mod scrub;
 mod status;
 mod token;
+mod undo;
 mod unreadable;
 mod upgrade;
 mod user;
@@ -106,6 +108,7 @@ enum Command {
     Purge(purge::PurgeArguments),
     S3Key(s3_key::S3KeyArguments),
     Restore(restore::RestoreArguments),
+    Undo(undo::UndoArguments),
     Recover(recover::RecoverArguments),
     Upgrade(upgrade::UpgradeArguments),
     Backup(backup::BackupArguments),
@@ -202,6 +205,7 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Purge(arguments) => purge::run(&arguments),
         Command::S3Key(arguments) => s3_key::run(&arguments),
         Command::Restore(arguments) => restore::run(&arguments),
+        Command::Undo(arguments) => undo::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::Upgrade(arguments) => upgrade::run(&arguments),
         Command::Backup(arguments) => backup::run(&arguments),

@@ -137,7 +137,7 @@ impl ClusterActions {
         if mode == ActionMode::DryRun {
             request.check_command(action.command.clone())?;
         }
-        request.check_room(action).await
+        Ok(nodes::warn_of_backups(view, request.check_room(action).await?))
     }
 
     /// Checks the replacement of a dead node and returns its command.
@@ -149,7 +149,7 @@ impl ClusterActions {
     ) -> Result<PreparedAction, Failure> {
         let request = ActionRequest { actions: self, view, mode, force: replacement.force };
         let action = request.replace_node(&replacement.node).await?;
-        request.check_room(action).await
+        Ok(nodes::warn_of_backups(view, request.check_room(action).await?))
     }
 
     /// Proposes a command on behalf of the cluster itself, not of a user.

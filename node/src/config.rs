@@ -9,7 +9,9 @@
 mod example;
 mod keys;
 mod machine_memory;
+mod memory_plan;
 mod read;
+mod service_links;
 mod source;
 mod values;
 
@@ -21,6 +23,7 @@ use ipnet::IpNet;
 use skep_placement::ids::NodeId;
 
 pub use example::example;
+pub(crate) use memory_plan::MemoryPlan;
 pub use source::{Fault, Faults, Overrides};
 
 use crate::telemetry::LoggingOptions;

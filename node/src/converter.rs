@@ -3,25 +3,32 @@
 //! Invariant: whatever a file contains, it costs a bounded amount of memory and time, and cannot
 //! crash the node. The kernel enforces the limits. The child holds none of the node's keys.
 
-use std::io::{self, Read, Write};
+mod child;
+mod ending;
+
+use std::io;
 use std::path::PathBuf;
 use std::process::Stdio;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::TryStreamExt;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use skep_api::converter::ConverterTask;
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::ByteStream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::process::{Child, Command};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// The limits of the child and of a program that it runs: bytes of heap, seconds of CPU time, and
-/// no core dump.
-const LIMITS: [(Resource, u64); 3] =
-    [(Resource::Data, 512 << 20), (Resource::Cpu, 20), (Resource::Core, 0)];
+pub(crate) use self::child::serve;
+use self::ending::{ConverterEnding, ConverterMessages};
+use crate::config::MemoryPlan;
+
+/// The children that fit into the memory. Thumbnails, texts and workbooks share them.
+static CHILDREN: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(MemoryPlan::of_this_process().converters()));
 
 /// The time after which a child is killed, even if it has CPU time left.
 const WAIT_MAX: Duration = Duration::from_secs(120);
@@ -31,26 +38,10 @@ pub(crate) const RESULT_BYTES_MAX: usize = 8 << 20;
 
 /// Implements [`skep_api::ports::NodePort::run_converter`].
 pub(crate) async fn convert(task: ConverterTask, source: ByteStream) -> Result<Bytes, Failure> {
+    let _turn = CHILDREN.acquire().await.expect("the semaphore is never closed");
     let child = spawn(&task).map_err(unavailable)?;
     let finished = timeout(WAIT_MAX, exchange(child, source)).await;
     finished.map_err(|elapsed| unavailable(elapsed.into()))?
-}
-
-/// Runs in the child: limits the process, and converts standard input to standard output.
-pub(crate) fn serve(task: ConverterTask) -> io::Result<()> {
-    for (resource, most) in LIMITS {
-        limit(resource, most)?;
-    }
-    let mut source = Vec::new();
-    io::stdin().read_to_end(&mut source)?;
-    let forbid_files_and_sockets = || limit(Resource::Nofile, 0);
-    io::stdout().write_all(&task.run(source, forbid_files_and_sockets)?)?;
-    io::stdout().flush()
-}
-
-fn limit(resource: Resource, most: u64) -> io::Result<()> {
-    let most = Some(most.min(getrlimit(resource).maximum.unwrap_or(most)));
-    Ok(setrlimit(resource, Rlimit { current: most, maximum: most })?)
 }
 
 /// Returns the path with which this process starts a child of its own version.
@@ -68,30 +59,69 @@ fn spawn(task: &ConverterTask) -> io::Result<Child> {
         .env_clear()
         // mimalloc would reserve more than the whole limit on the heap before `serve` sets it.
         .env("MIMALLOC_ARENA_RESERVE", "0")
+        .env(child::HEAP_VARIABLE, MemoryPlan::of_this_process().converter_bytes().to_string())
         .envs(std::env::vars_os().filter(|(name, _)| name == "LD_LIBRARY_PATH"))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
-        .stderr(Stdio::null())
+        .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
 }
 
-/// Sends the source and collects the result. The child writes only after it has read everything.
-async fn exchange(mut child: Child, mut source: ByteStream) -> Result<Bytes, Failure> {
-    let mut input = child.stdin.take().expect("the input is a pipe");
-    while let Some(piece) = source.try_next().await? {
-        input.write_all(&piece).await.map_err(unavailable)?;
-    }
-    drop((input, source));
-    let output = child.stdout.take().expect("the output is a pipe");
-    let mut result = Vec::new();
-    output.take(RESULT_BYTES_MAX as u64).read_to_end(&mut result).await.map_err(unavailable)?;
+/// Sends the source and collects the result, which is empty if the file is at fault.
+async fn exchange(mut child: Child, source: ByteStream) -> Result<Bytes, Failure> {
+    // The child writes only after it has read everything, or as it fails.
+    send(child.stdin.take().expect("the input is a pipe"), source).await?;
+    let result = receive(child.stdout.take().expect("the output is a pipe"));
+    let messages = ConverterMessages::read(child.stderr.take().expect("the errors are a pipe"));
+    let (result, messages) = tokio::try_join!(result, messages).map_err(unavailable)?;
     let status = child.wait().await.map_err(unavailable)?;
-    if !status.success() {
-        tracing::info!(%status, "a file was not converted: it is malformed or exceeds a limit");
-        result.clear();
+    let summary = messages.summary();
+    // A renderer that lacks memory may still succeed, with an incomplete picture.
+    if messages.report_lack_of_memory() && MemoryPlan::of_this_process().has_small_converters() {
+        let why = "the server has too little memory for this file; an administrator can restart \
+                   it with 1 GiB or more";
+        tracing::warn!(%status, messages = ?summary, "{why}");
+        // Avoid 5xx: clients would retry in vain.
+        return Err(Failure::new(ErrorCode::Conflict, why));
     }
-    Ok(result.into())
+    let fits = result.len() < RESULT_BYTES_MAX;
+    match ConverterEnding::of(status) {
+        ConverterEnding::Finished if fits && (!result.is_empty() || summary.is_empty()) => {
+            Ok(result.into())
+        }
+        ConverterEnding::Interrupted if fits => {
+            tracing::warn!(
+                %status,
+                messages = ?summary,
+                "a converter was interrupted; if SIGKILL recurs, memory is short: give the node \
+                 more, or lower the sizes in [memory]"
+            );
+            Err(unavailable(io::Error::other("the converter was interrupted; try again")))
+        }
+        _unsuitable => {
+            tracing::info!(%status, messages = ?summary, "a file was not converted");
+            Ok(Bytes::new())
+        }
+    }
+}
+
+async fn send(mut input: ChildStdin, mut source: ByteStream) -> Result<(), Failure> {
+    while let Some(piece) = source.try_next().await? {
+        match input.write_all(&piece).await {
+            // The child has ended, and its status says why.
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
+            written => written.map_err(unavailable)?,
+        }
+    }
+    Ok(())
+}
+
+/// Closes the pipe at the maximum, which ends a child that writes more.
+async fn receive(output: ChildStdout) -> io::Result<Vec<u8>> {
+    let mut result = Vec::new();
+    output.take(RESULT_BYTES_MAX as u64).read_to_end(&mut result).await?;
+    Ok(result)
 }
 
 fn unavailable(error: io::Error) -> Failure {

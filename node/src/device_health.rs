@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::choose::DeviceFailure;
 use skep_placement::ids::{DeviceId, NodeId};
 use tokio_util::sync::CancellationToken;
@@ -194,7 +195,11 @@ impl DeviceHealth {
         map: &ClusterMap,
         transport: &dyn ShardTransport,
     ) -> bool {
-        let report = transport.ping(node).await;
+        let report = if has_lost_its_address(map, node) {
+            Err(TransportError::Unreachable { node, why: "it was removed".into() })
+        } else {
+            transport.ping(node).await
+        };
         let has_answered = report.is_ok();
         let own = map.view.devices().filter(|device| device.node == node);
         let devices: Vec<DeviceId> = own.map(|device| device.id).collect();
@@ -236,6 +241,13 @@ impl DeviceHealth {
             }
         }
     }
+}
+
+/// Returns true if a removed node's address is now that of a member, which would log each ping.
+fn has_lost_its_address(map: &ClusterMap, node: NodeId) -> bool {
+    let removed = map.nodes.get(&node).filter(|it| it.state() == NodeState::Removed);
+    let mut members = map.nodes.values().filter(|it| it.state() != NodeState::Removed);
+    removed.is_some_and(|removed| members.any(|it| it.rpc_address == removed.rpc_address))
 }
 
 #[cfg(test)]

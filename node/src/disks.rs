@@ -14,6 +14,7 @@
 pub(crate) mod file_system;
 pub(crate) mod folder;
 mod mount_table;
+mod new_volume;
 pub(crate) mod openings;
 mod origin;
 pub(crate) mod report;

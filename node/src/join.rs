@@ -7,6 +7,7 @@
 //! - Retrying an interrupted join with the same token and key yields the same node id.
 
 pub mod client;
+pub(crate) mod lost_key;
 pub(crate) mod secret;
 pub mod service;
 pub mod token;

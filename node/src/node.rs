@@ -24,6 +24,7 @@ mod errors;
 mod first_call;
 mod growth_mark;
 pub mod metadata;
+mod next_start;
 pub(crate) mod open_files;
 mod port;
 mod reload;
@@ -45,7 +46,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::admin_rpc::AdminService;
 use crate::backup::lost_data_folder::LostDataFolder;
-use crate::config::{Config, LaterConfig};
+use crate::config::{Config, LaterConfig, MemoryPlan};
 use crate::identity::{DataFolder, MembershipStage, StoredIdentity, require_member};
 use crate::join::secret::JoinSecret;
 use crate::known_nodes;
@@ -58,6 +59,7 @@ use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeCredentials, NodeTls, PeerName, authority_file};
 pub use errors::{NodeStartError, RunError};
 use metadata::options_with_key;
+pub(crate) use next_start::{CANNOT_RESTART, LOG_GONE};
 pub(crate) use port::DEVICES_FAILED;
 use port::ReadinessTracker;
 use starting::StartingNode;
@@ -137,6 +139,8 @@ impl NodeBase {
         let disk_key = sealing.as_ref().map(MasterKey::disk_key);
         let master = MasterKey::load(&config.node.master_key_file)?;
         JoinSecret::load(config.rpc.join_secret_file.as_deref())
+            .map_err(|error| NodeStartError::Refused(error.to_string()))?;
+        crate::chunk_io::md5_check::run()
             .map_err(|error| NodeStartError::Refused(error.to_string()))?;
         make_room(&config);
         let folder = Arc::new(DataFolder::lock(&config.node.data_dir)?);
@@ -237,6 +241,9 @@ impl Node {
         // From here on, SIGHUP does not end the process, even if there is nothing to reload.
         let hangup = signal(SignalKind::hangup())
             .map_err(|error| NodeStartError::Refused(RunError::Signals(error).to_string()))?;
+        if let Some(shortage) = MemoryPlan::of_this_process().shortage(&config.memory, &later) {
+            tracing::warn!("{shortage}");
+        }
         open_files::make_room_for(&mut config.limits, &mut later)?;
         let mut base = NodeBase::of(config, later)?;
         copy_check::refuse_copy(&base).await?;

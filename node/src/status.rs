@@ -2,6 +2,7 @@
 //!
 //! Collection takes bounded time: a node or group that does not respond is shown as silent.
 
+pub(crate) mod causes;
 mod connectors;
 mod deleted;
 mod details;
@@ -16,6 +17,7 @@ mod quotas;
 mod rows;
 mod scrub;
 mod stop_check;
+pub(crate) mod verdict;
 pub(crate) mod voters;
 pub(crate) mod waiting;
 pub(crate) mod workers;
@@ -28,6 +30,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use skep_api::growth::StorageGrowth;
 use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus};
+use skep_api::service::bucket_findings;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
@@ -97,6 +100,12 @@ struct BelowProfile {
     more: bool,
 }
 
+fn warn_about_replicas(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
+    status.warnings.extend(replicas.iter().filter_map(scrub::damage_warning));
+    status.warnings.extend(replicas.iter().flat_map(scrub::node_warnings));
+    status.warnings.extend(divergence::diverged(replicas));
+}
+
 impl StatusSource {
     /// Collects the current status of the cluster.
     pub async fn gather(&self) -> ClusterStatus {
@@ -104,12 +113,13 @@ impl StatusSource {
         let is_mapped = system.index().is_ok_and(|index| index <= self.maps.current().index)
             || self.maps.refresh(&self.metadata).is_ok();
         let map = self.maps.current();
-        let (replicas, counted, quotas, reports, overlaps, is_fresh) = tokio::join!(
+        let (replicas, counted, quotas, reports, overlaps, buckets, is_fresh) = tokio::join!(
             self.replicas(&map),
             self.counted(&map),
             self.quotas(&system),
             self.node_reports(&map),
             overlaps::warnings(&self.metadata, &system),
+            bucket_findings(&self.metadata, &system, RESPONSE_TIMEOUT),
             self.is_fresh(&system)
         );
         let current = voters::current_replicas(&system.groups().unwrap_or_default(), &replicas);
@@ -121,10 +131,9 @@ impl StatusSource {
                 ClusterStatus { warnings, ..ClusterStatus::default() }
             });
         quotas.add_to(&mut status);
+        buckets.add_to(&mut status);
         status.warnings.extend(overlaps);
-        status.warnings.extend(replicas.iter().filter_map(scrub::damage_warning));
-        status.warnings.extend(replicas.iter().flat_map(scrub::node_warnings));
-        status.warnings.extend(divergence::diverged(&replicas));
+        warn_about_replicas(&mut status, &replicas);
         let mut silent_chunks = 0;
         for (id, datasource) in &map.datasources {
             let mut row = datasource_row(&system, *id, datasource);

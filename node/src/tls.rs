@@ -25,9 +25,7 @@ pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
-
-use rustls::crypto::CryptoProvider;
+pub(crate) use skep_api::tls_provider as provider;
 
 pub use authority::Authority;
 pub use credentials::NodeCredentials;
@@ -68,15 +66,6 @@ pub enum TlsError {
     /// The verifier of client certificates could not be built.
     #[error("TLS cannot be set up: {0}")]
     Verifier(#[from] rustls::server::VerifierBuilderError),
-}
-
-/// Returns the cryptography provider for all TLS connections.
-#[expect(deprecated, reason = "all TLS uses ring")]
-pub(crate) fn provider() -> Arc<CryptoProvider> {
-    let mut provider = rustls::crypto::ring::default_provider();
-    // `rustls` offers P-384 first, which then takes most of a handshake's time.
-    provider.kx_groups.sort_by_key(|group| group.name() != rustls::NamedGroup::X25519);
-    Arc::new(provider)
 }
 
 /// Generates the key of a node or of the authority.

@@ -47,8 +47,9 @@ impl AdminParts {
         request: CheckStopRequest,
     ) -> Result<CheckStopReply, Status> {
         let node = NodeId(find_node(&call.view, &request.node).map_err(status)?.id);
+        let mut obstacles = self.status.start_warnings(node).await;
         let groups = self.status.groups_needing(&call.view, node).await;
-        let mut obstacles = groups.map_err(|error| status(error.into()))?;
+        obstacles.extend(groups.map_err(|error| status(error.into()))?);
         if obstacles.is_empty() {
             obstacles = self.actions.files_needing(&call.view, node).await.map_err(status)?;
         }

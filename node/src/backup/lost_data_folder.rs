@@ -54,10 +54,12 @@ impl LostDataFolder {
 
     fn advice(&self, config: &Config) -> String {
         let remedy = if self.has_peers {
-            "remove this node with `skep node remove` on another one, and let it join again with \
-             empty folders. If no node has its data folder, keep all devices, and see `skep \
-             restore-cluster --help`"
-                .to_owned()
+            format!(
+                "run `skep node replace {} --yes` on another node. Once that has succeeded, empty \
+                 this node's devices or delete their volumes, and let it join again. If no node \
+                 has its data folder, keep all devices, and see `skep restore-cluster --help`",
+                config.node.name
+            )
         } else {
             format!(
                 "keep the devices and the master key, and run `skep backup DIR --offline --config \

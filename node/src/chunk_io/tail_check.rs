@@ -15,6 +15,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use meta::answer::What as Answer;
 use meta::query::What as Query;
+use skep_metadata::state::object_id;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DeviceId, GroupId};
 use skep_raft::errors::{ProposeError, QueryError};
@@ -64,6 +65,13 @@ enum TailError {
     NoEarlierVersion,
     #[error("its data is gone, and the revert failed: {0}")]
     Revert(#[from] ProposeError),
+    #[error(
+        "its data is gone, and its bucket is versioned; to return to the version before, run: aws \
+         s3api delete-object --bucket {} --key={} --version-id {version}",
+        quoted(bucket),
+        quoted(key)
+    )]
+    Versioned { bucket: String, key: String, version: String },
     #[error("a query failed: {0}")]
     Query(#[from] QueryError),
     #[error("the records to check no longer exist")]
@@ -123,11 +131,11 @@ impl<'a> TailCheck<'a> {
         }
         let query = Query::Locate(meta::LocateQuery { entry: change.entry });
         let Answer::Locate(found) = self.query(query).await? else { return Ok(()) };
-        let Some(file) = found.entry.filter(|file| file.version == change.version) else {
+        let Some(file) = found.entry.as_ref().filter(|file| file.version == change.version) else {
             return Ok(());
         };
         let path = format!("/{}", found.names.join("/"));
-        if let Err(error) = self.check_file(&path, &file).await {
+        if let Err(error) = self.check_file(&path, file, &found).await {
             self.report.unresolved.push(format!("{path:?}: {error}"));
         }
         Ok(())
@@ -135,7 +143,12 @@ impl<'a> TailCheck<'a> {
 
     /// Reverts a file to the newest version whose data is not lost. Does nothing if that is the
     /// current version.
-    async fn check_file(&mut self, path: &str, file: &meta::Entry) -> Result<(), TailError> {
+    async fn check_file(
+        &mut self,
+        path: &str,
+        file: &meta::Entry,
+        place: &meta::LocateAnswer,
+    ) -> Result<(), TailError> {
         let query = Query::Versions(meta::VersionsQuery {
             path: Some(meta::EntryPath::new(file.entry.clone(), Vec::new())),
             before: file.version_number + 1,
@@ -145,6 +158,9 @@ impl<'a> TailCheck<'a> {
         let Answer::Versions(page) = self.query(query).await? else { return Ok(()) };
         for version in page.versions {
             let presence = self.content(version.content).await?;
+            if presence == Presence::Gone && version.version == file.version {
+                self.require_unversioned(file, place).await?;
+            }
             if presence == Presence::Gone {
                 continue;
             }
@@ -155,6 +171,31 @@ impl<'a> TailCheck<'a> {
             return if presence == Presence::Stored { Ok(()) } else { Err(TailError::Undecided) };
         }
         Err(TailError::NoEarlierVersion)
+    }
+
+    /// Fails in a versioned bucket, whose versions only its application may change.
+    async fn require_unversioned(
+        &self,
+        file: &meta::Entry,
+        place: &meta::LocateAnswer,
+    ) -> Result<(), TailError> {
+        // The first ancestor is the root of the tree, which has no name.
+        for depth in 1..place.ancestors.len().min(place.names.len()) {
+            let below = &place.names[depth..];
+            let path = Some(meta::EntryPath::new(place.ancestors[depth].clone(), below.to_vec()));
+            let query = Query::Object(meta::ObjectQuery { path, ..Default::default() });
+            // Without an answer, the group itself refuses a revert in such a bucket.
+            if matches!(self.query(query).await, Ok(Answer::Object(found)) if found.is_versioned) {
+                // The folder of a bucket is named `BUCKET.ID`.
+                let folder = place.names[depth - 1].as_str();
+                return Err(TailError::Versioned {
+                    bucket: folder.rsplit_once('.').map_or(folder, |(name, _id)| name).to_owned(),
+                    key: below.join("/"),
+                    version: object_id::text(file.object_id.unwrap_or(object_id::NULL)),
+                });
+            }
+        }
+        Ok(())
     }
 
     async fn revert(&self, file: &meta::Entry, to: Bytes) -> Result<(), ProposeError> {
@@ -263,4 +304,9 @@ impl<'a> TailCheck<'a> {
             (meta::Query { what: Some(what), reach: None }, Instant::now() + BACKGROUND_DEADLINE);
         self.groups.query(self.group, query, deadline).await?.what.ok_or(TailError::Absent)
     }
+}
+
+/// Quotes a word for the shell.
+fn quoted(word: &str) -> String {
+    format!("'{}'", word.replace(char::is_control, "?").replace('\'', r"'\''"))
 }

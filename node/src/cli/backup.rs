@@ -12,6 +12,7 @@ pub(super) mod restore;
 mod run;
 mod schedule;
 pub(super) mod status;
+pub(super) mod unknown_shards;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

@@ -48,6 +48,12 @@ impl TargetNode {
         Ok(require_member(&self.source.load()?.node.data_dir)?.node)
     }
 
+    /// Returns true if the configured node is contacted, and has this id or name.
+    pub(super) fn is_only_about(&self, node: &str) -> Result<bool, CliError> {
+        let is_named = self.source.load()?.node.name == node;
+        Ok(self.address.is_none() && (is_named || self.configured_id()?.to_string() == node))
+    }
+
     /// Runs `work` with an admin client, which connects on its first call.
     pub(super) fn with_admin<T>(
         &self,
@@ -146,7 +152,7 @@ pub(super) async fn begin_lookups(addresses: &[String]) {
 }
 
 /// Returns the address at which a listener is reachable from the same machine.
-fn local(listen: SocketAddr) -> SocketAddr {
+pub(super) fn local(listen: SocketAddr) -> SocketAddr {
     match listen.ip() {
         IpAddr::V4(address) if address.is_unspecified() => {
             SocketAddr::new(Ipv4Addr::LOCALHOST.into(), listen.port())

@@ -10,16 +10,18 @@ use super::errors::CliError;
 use super::init::read_secret;
 use super::{ConfigSource, block_on, output};
 use crate::admin_rpc::wire::CreateJoinTokenRequest;
+use crate::backup::lost_data_folder::LostDataFolder;
 use crate::config::Config;
 use crate::disks::folder::check_unused;
-use crate::join::JoinToken;
+use crate::identity::{StoredIdentity, require_member};
 use crate::join::client::{JoinError, join, token_from};
 use crate::join::secret::JoinSecret;
+use crate::join::{JoinToken, lost_key};
 
 const AFTER_HELP: &str = "\
 The token contains the cluster's addresses and the fingerprint of its certificate authority, so
 no other server can impersonate the cluster. If a join is interrupted, run it again with the
-same token.
+same token. With --seed, a member whose master key file is missing fetches the key again.
 
 Examples:
   skep join --config /etc/skep/skep.toml --token skep1.eyJhZGR…
@@ -76,6 +78,12 @@ pub(super) struct JoinTokenArguments {
 
 pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
     let config = arguments.source.load()?;
+    LostDataFolder::check(&config).map_err(CliError::failed)?;
+    if let Ok(own) = require_member(&config.node.data_dir)
+        && matches!(config.node.master_key_file.try_exists(), Ok(false))
+    {
+        return fetch_key(&config, own, &arguments.seed);
+    }
     let text = match (&arguments.token, &arguments.token_file) {
         (Some(token), _) => token.clone().into(),
         (None, Some(path)) => read_secret(path)?,
@@ -86,7 +94,7 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
         .map_err(|error: crate::join::token::InvalidToken| CliError::usage(error.to_string()))?;
     // Check the device folders before joining, so that a folder that cannot be used, such as a
     // copied disk, does not waste the single-use token.
-    if crate::identity::require_member(&config.node.data_dir).is_err() {
+    if require_member(&config.node.data_dir).is_err() {
         for device in &config.devices {
             check_unused(&device.path).map_err(|refusal| CliError::failed(refusal.to_string()))?;
         }
@@ -104,6 +112,24 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
 pub(super) fn load_secret(config: &Config) -> Result<Option<JoinSecret>, CliError> {
     JoinSecret::load(config.rpc.join_secret_file.as_deref())
         .map_err(|error| CliError::usage(error.to_string()))
+}
+
+fn fetch_key(config: &Config, own: StoredIdentity, seeds: &[String]) -> Result<(), CliError> {
+    let file = config.node.master_key_file.display();
+    let advice = format!(
+        "the master key file {file} is missing. Fetch it from a running node with --seed and the \
+         join secret, or run `skep key import --sheet FILE`"
+    );
+    let Some(secret) = load_secret(config)?.filter(|_secret| !seeds.is_empty()) else {
+        return Err(CliError::failed(advice));
+    };
+    block_on(async {
+        begin_lookups(seeds).await;
+        let fetched = lost_key::fetch(config, own, &secret, seeds).await;
+        fetched.map_err(|error| failure(error).with_detail(&advice))
+    })?;
+    output::line(format!("fetched the lost master key into {file}"));
+    Ok(())
 }
 
 fn derive_token(config: &Config, seeds: &[String]) -> Result<JoinToken, CliError> {

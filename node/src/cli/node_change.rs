@@ -6,6 +6,7 @@ use skep_api::ports::ClusterAction;
 use super::action::{MovingArguments, RemovalArguments};
 use super::errors::CliError;
 use super::ok_to_stop::{self, OkToStopArguments};
+use super::{ConfigSource, ready};
 
 const REMOVE_AFTER_HELP: &str = "\
 A node that responds is emptied first, and must keep running until it has left `skep status`. The
@@ -30,6 +31,8 @@ Examples:
 #[derive(Debug, Subcommand)]
 pub(super) enum NodeCommand {
     OkToStop(OkToStopArguments),
+    /// Succeeds if the configured node is ready for requests, as its /readyz says.
+    Ready(ConfigSource),
     /// Moves all data and votes off a node, which keeps serving clients.
     Drain(ChosenNode<MovingArguments>),
     /// Returns a drained node to service, or cancels its removal.
@@ -64,6 +67,7 @@ pub(super) struct ChosenNode<How: Args> {
 pub(super) fn run(command: &NodeCommand) -> Result<(), CliError> {
     match command {
         NodeCommand::OkToStop(arguments) => ok_to_stop::run(arguments),
+        NodeCommand::Ready(source) => ready::run(source),
         NodeCommand::Drain(ChosenNode { node, how }) => {
             how.run(&ClusterAction::DrainNode { node: node.clone() })
         }

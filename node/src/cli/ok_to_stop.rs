@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde_json::{Value, json};
+use skep_raft::errors::REMOVED;
 use tonic::{Code, Response};
 
 use super::client::{Admin, TargetNode};
@@ -11,6 +12,7 @@ use super::errors::CliError;
 use super::{output, status};
 use crate::admin_rpc::wire::CheckStopRequest;
 use crate::cluster_actions::UNFINISHED;
+use crate::node::CANNOT_RESTART;
 use crate::upgrade::VOTER_LAG_MS_MAX;
 
 const AFTER_HELP: &str = "\
@@ -51,6 +53,11 @@ pub(super) fn run(arguments: &OkToStopArguments) -> Result<(), CliError> {
     let obstacles = arguments.target.with_admin(async |admin| {
         loop {
             let mut found = check(&admin, &node).await;
+            // A removed node is refused every call, so waiting is useless. Nothing depends on it.
+            if found.as_ref().is_err_and(|error| error.to_string().contains(REMOVED)) {
+                let is_own = arguments.target.is_only_about(&node)?;
+                return if is_own { Ok(Vec::new()) } else { found };
+            }
             if let Ok([progress]) = found.as_deref()
                 && progress.starts_with(UNFINISHED)
             {
@@ -61,7 +68,9 @@ pub(super) fn run(arguments: &OkToStopArguments) -> Result<(), CliError> {
                 && !obstacles.is_empty()
                 && is_too_small(&admin).await
             {
-                obstacles.push(TOO_SMALL.to_owned());
+                if !obstacles.iter().any(|obstacle| obstacle.contains(CANNOT_RESTART)) {
+                    obstacles.push(TOO_SMALL.to_owned());
+                }
                 return found;
             }
             let is_final = found.as_ref().map_or_else(CliError::is_not_found, Vec::is_empty);

@@ -3,6 +3,7 @@
 use clap::Args;
 use indicatif::ProgressBar;
 use serde_json::json;
+use skep_api::ports::ActionMode;
 
 use super::errors::CliError;
 use super::people::rest::RestTarget;
@@ -28,6 +29,10 @@ pub(super) struct PurgeArguments {
     /// Spares the files that were deleted within this time, such as 12h or 2d.
     #[arg(long, value_name = "AGE", value_parser = amount::age)]
     older_than: Option<u64>,
+    /// Frees instead the shards of datasources that a restore has lost. A newer backup of the
+    /// metadata needs them.
+    #[arg(long, conflicts_with_all = ["datasources", "older_than"])]
+    unknown_shards: bool,
     /// Confirms the purge, which cannot be undone and is otherwise a dry run.
     #[arg(long)]
     yes: bool,
@@ -42,6 +47,10 @@ struct Purged {
 }
 
 pub(super) fn run(arguments: &PurgeArguments) -> Result<(), CliError> {
+    if arguments.unknown_shards {
+        let mode = if arguments.yes { ActionMode::Apply } else { ActionMode::DryRun };
+        return super::backup::unknown_shards::purge(&arguments.target, mode);
+    }
     let (mut results, mut has_found_any) = (Vec::new(), false);
     let verb = if arguments.yes { "purged" } else { "would purge" };
     for name in chosen_datasources(arguments)? {
@@ -56,7 +65,8 @@ pub(super) fn run(arguments: &PurgeArguments) -> Result<(), CliError> {
                 _ => format!(" and {versions} deleted versions"),
             };
             let what = format!("{files} permanently deleted {noun}{others}");
-            output::line(format!("{name}: {verb} {what}, {size}"));
+            let bound = if arguments.yes || bytes == 0 { "" } else { "at most " };
+            output::line(format!("{name}: {verb} {what}, {bound}{size}"));
             if condemned_bytes > 0 {
                 let size = output::bytes(condemned_bytes);
                 output::line(format!("{name}: {verb} {size} awaiting collection"));

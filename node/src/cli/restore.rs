@@ -22,6 +22,8 @@ requires --as. The command then shows the job's progress; interrupting it does n
 With --as, personal files are followed through a hand-over, and restored in the heir's folder.
 If they have moved to another part of a spread datasource, their past is copied beside it.
 
+A bucket of any size needs no --as. A deleted one comes back if the path is its name.
+
 Examples:
   skep restore common-files/plans --at 2026-11-20T08:00:00Z --dry-run --config /etc/skep/skep.toml
   skep restore common-files/plans --at 2026-11-20T08:00:00Z --config /etc/skep/skep.toml
@@ -91,7 +93,10 @@ pub(super) fn run(arguments: &RestoreArguments) -> Result<(), CliError> {
     let mut path = arguments.path.clone();
     if !done.destination.is_empty() {
         let user = &done.destination_user;
-        path = format!("{:?} of {user}", done.destination);
+        path = match user.as_str() {
+            "" => format!("the deleted bucket, as {},", done.destination),
+            user => format!("{:?} of {user}", done.destination),
+        };
         answer["destination"] =
             serde_json::json!({"user": user, "path": done.destination, "copy": done.is_copy});
     }
@@ -116,6 +121,13 @@ fn advise(login: &str, done: &RestoreReply) {
              `skep user hand-over {holder} --heir LOGIN`, even if you have done that before"
         ));
     }
+    if holder.is_empty() && !done.destination.is_empty() {
+        output::note(&format!(
+            "a bucket comes back without its grants and settings; give access with \
+             `skep s3-key create LOGIN --bucket {}`",
+            done.destination
+        ));
+    }
     if done.removed > 0 && !login.is_empty() {
         output::note(
             "all that arrived after that time is removed, including folders inherited in a \
@@ -126,7 +138,7 @@ fn advise(login: &str, done: &RestoreReply) {
 
 /// Shows a progress bar until the job is done, and returns the job's final message. The job does
 /// not depend on the node that is polled.
-async fn follow(admin: &Admin, job: &Bytes) -> Result<String, CliError> {
+pub(super) async fn follow(admin: &Admin, job: &Bytes) -> Result<String, CliError> {
     let bar = output::permille_bar();
     let (mut last_reply, mut is_known) = (Instant::now(), false);
     loop {

@@ -58,6 +58,9 @@ pub(super) struct RestoreClusterArguments {
     /// Encrypts all that the new cluster stores. The backup of an encrypted cluster implies this.
     #[arg(long)]
     encrypt: bool,
+    /// Gives the cluster a new master key, certificate authority and join secret. Needs --sheet.
+    #[arg(long, requires = "sheet", conflicts_with = "folder")]
+    new_key: bool,
     #[command(flatten)]
     options: TargetOptions,
     #[command(flatten)]
@@ -84,6 +87,7 @@ pub(super) fn run(arguments: &RestoreClusterArguments) -> Result<(), CliError> {
             yes: arguments.yes,
             force: arguments.force,
             encrypt: arguments.encrypt,
+            new_key: arguments.new_key,
         };
         return block_on(restore.run(&config));
     }

@@ -1,8 +1,6 @@
 //! `skep status`: prints the state of the cluster as tables or as JSON.
 
 mod brief;
-mod causes;
-mod check;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -14,6 +12,7 @@ use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::StatusRequest;
+use crate::status::verdict::StatusVerdict;
 
 const AFTER_HELP: &str = "\
 Columns:
@@ -63,13 +62,22 @@ pub(super) fn run_check(arguments: &StatusArguments) -> Result<ExitCode, CliErro
     let found = arguments.target.with_admin(async |admin| parse(&status(&admin).await?));
     // The other exit codes are verdicts here.
     let found = found.map_err(|error| CliError::unreachable(error.to_string()))?;
-    let verdict = check::StatusVerdict::of(&found, crate::clock::System.now_micros() / 1_000_000);
+    let verdict = StatusVerdict::of(&found, crate::clock::System.now_micros() / 1_000_000);
+    let (state, code) = verdict.state();
+    let StatusVerdict { critical, warnings } = verdict;
     if arguments.json {
-        verdict.print_json();
+        let all = serde_json::json!({"state": state, "critical": critical, "warnings": warnings});
+        output::line(all.to_string());
+    } else if code == 0 {
+        output::line("OK: all nodes and devices work, and redundancy is full");
     } else {
-        verdict.print();
+        for (level, faults) in [("CRITICAL", critical), ("WARNING", warnings)] {
+            for fault in faults {
+                output::line(format!("{level}: {}", fault.replace(char::is_control, "?")));
+            }
+        }
     }
-    Ok(verdict.exit_code())
+    Ok(ExitCode::from(code))
 }
 
 pub(super) fn run(arguments: &StatusArguments) -> Result<(), CliError> {

@@ -7,7 +7,8 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{self as meta, NodeState, operator_command::What};
 use skep_placement::ids::{DeviceId, NodeId};
 
-use super::{ActionRequest, conflict, prepared, size};
+use super::{ActionRequest, conflict, prepared, room, size};
+use crate::backup::offsite::writer;
 
 /// The size of the largest quorum that a group can need.
 const QUORUM_MAX: usize = 3;
@@ -160,6 +161,14 @@ impl ActionRequest<'_> {
             .retain(|device| device.node == node.id && device.state() != meta::DeviceState::Lost);
         Ok(devices.iter().map(|device| DeviceId(device.id)).collect())
     }
+}
+
+/// Adds a warning to the removal of the node that writes the scheduled backups.
+pub(super) fn warn_of_backups(view: &SystemView, mut action: PreparedAction) -> PreparedAction {
+    if let Some(What::RemoveNode(removal)) = room::operation(&action.command) {
+        action.message.extend(writer::removal_warning(view, NodeId(removal.id)));
+    }
+    action
 }
 
 /// Looks up a node by id, or else by name. If a current node and a removed one share the name, the

@@ -111,7 +111,7 @@ fn rule_for(command: &cluster_command::What) -> Option<IfShort> {
     })
 }
 
-fn operation(command: &cluster_command::What) -> Option<&What> {
+pub(super) fn operation(command: &cluster_command::What) -> Option<&What> {
     let cluster_command::What::Operator(operator) = command else { return None };
     operator.what.as_ref()
 }

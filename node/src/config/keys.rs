@@ -231,7 +231,8 @@ pub(super) const SECTIONS: &[Section] = &[
     Section {
         name: "memory",
         repeated: false,
-        comment: "Memory limits. The process needs about 200 MiB in addition to these.",
+        comment: "Memory limits. Unset ones shrink in a machine or container with less than 2 \
+                  GiB.",
         keys: &[
             optional(
                 "budget_mib",

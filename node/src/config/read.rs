@@ -10,7 +10,7 @@ use super::source::{Fault, Faults, Overrides, Source};
 use super::values::{host_port, name, network, node_name, socket, web_origin, web_url};
 use super::{
     ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LaterConfig, LimitsConfig,
-    MemoryConfig, NodeConfig, RaftConfig, RpcConfig, is_loopback, keys, machine_memory,
+    MemoryPlan, NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
 };
 use crate::telemetry::{LogFormat, LoggingOptions, check_filter};
 
@@ -27,7 +27,7 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<(Config, LaterC
     let rpc = rpc(&mut source);
     let devices = devices(&mut source);
     let raft = raft(&mut source);
-    let memory = memory(&mut source);
+    let memory = MemoryPlan::of_this_process().read(&mut source);
     let collection = collection(&mut source);
     let healing_grace =
         Duration::from_secs(source.number("healing.grace_seconds", 1..=31_536_000, 900));
@@ -221,20 +221,6 @@ fn raft(source: &mut Source) -> RaftConfig {
     }
 }
 
-fn memory(source: &mut Source) -> MemoryConfig {
-    MemoryConfig {
-        budget_bytes: MIB * source.number("memory.budget_mib", 32..=65_536, 192),
-        block_cache_bytes: cache_bytes(source, "memory.block_cache_mib", 128),
-        write_buffer_bytes: MIB * source.number("memory.write_buffer_mib", 8..=65_536, 64),
-    }
-}
-
-/// Reads the size of a cache. If it is unset, it is `step_mib` for each 4 GiB of usable memory.
-fn cache_bytes(source: &mut Source, key: &str, step_mib: u64) -> u64 {
-    let usable_mib = machine_memory::usable_bytes(Path::new("/")).unwrap_or(0) / MIB;
-    MIB * source.number(key, 8..=1_048_576, step_mib.max(step_mib * usable_mib / 4096))
-}
-
 fn collection(source: &mut Source) -> CollectionConfig {
     CollectionConfig {
         grace: Duration::from_secs(source.number(
@@ -268,7 +254,7 @@ fn log(source: &mut Source) -> LoggingOptions {
 
 fn later(source: &mut Source) -> LaterConfig {
     let feeds = source.number("limits.feeds_max", 16..=1_000_000, 1024);
-    let index_cache = cache_bytes(source, "memory.index_cache_mib", 64);
+    let index_cache = MemoryPlan::of_this_process().read_index_cache_bytes(source);
     LaterConfig {
         feeds_max: usize::try_from(feeds).expect("a million fits"),
         index_cache_bytes: usize::try_from(index_cache).unwrap_or(usize::MAX),
@@ -376,8 +362,8 @@ mod tests {
             })
             .collect();
         let mut all = load_text(&uncommented, &Overrides::default()).unwrap();
-        let share = machine_memory::usable_bytes(Path::new("/")).unwrap() / 32 / MIB * MIB;
-        all.memory.block_cache_bytes = all.memory.block_cache_bytes.max(share);
+        // These depend on the machine. The tests of `MemoryPlan` compare them.
+        all.memory = given.memory;
         assert_eq!(
             Config { file: PathBuf::new(), ..given },
             Config { file: PathBuf::new(), ..all }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 use super::keys;
+use super::service_links::is_service_link;
 
 /// Settings that override the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -166,6 +167,9 @@ impl Source {
     /// section, such as `SKEP_FAILPOINTS`, are ignored.
     fn apply_environment(&mut self, environment: &[(String, String)]) {
         for (name, value) in environment {
+            if is_service_link(name, value) {
+                continue;
+            }
             let key = keys::all().find(|key| keys::environment_name(key) == *name);
             let sections = keys::sections();
             let ours = || {

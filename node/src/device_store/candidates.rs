@@ -33,6 +33,8 @@ struct CandidateState {
     blocks: BTreeSet<InstanceId>,
     /// The end of the last full pass, or `None` if one is needed.
     passed_at: Option<Instant>,
+    /// The size of the shards without a datasource that the last sweep has left.
+    unknown_bytes: u64,
 }
 
 impl SweepCandidates {
@@ -66,6 +68,14 @@ impl SweepCandidates {
 
     pub(crate) fn finish_full_pass(&self) {
         self.state().passed_at = Some(Instant::now());
+    }
+
+    pub(crate) fn unknown_bytes(&self) -> u64 {
+        self.state().unknown_bytes
+    }
+
+    pub(crate) fn set_unknown_bytes(&self, bytes: u64) {
+        self.state().unknown_bytes = bytes;
     }
 
     /// Returns the id at which a full pass begins. The pass wraps around, so any id is correct.

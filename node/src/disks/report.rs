@@ -15,7 +15,7 @@ pub(crate) struct FolderReport {
     /// The current path of each device. Its record has the path at which it was added.
     paths: BTreeMap<u64, String>,
     warnings: Vec<String>,
-    advice: Vec<String>,
+    pub(crate) advice: Vec<String>,
 }
 
 impl FolderReport {

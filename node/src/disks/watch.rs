@@ -3,8 +3,8 @@
 //! It opens added devices, closes removed and vanished ones, reopens a disk that is mounted late,
 //! and replaces one that has come back empty.
 //!
-//! Invariant: a device is replaced without an operator only if its folder exists, is empty and is
-//! mounted as before, and all its data can be rebuilt from devices that respond.
+//! Invariant: a device is replaced without an operator only if its folder or its volume is empty
+//! and mounted as before, and all its data can be rebuilt from devices that respond.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,6 +20,7 @@ use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::new_volume::is_new_volume;
 use super::openings::{BEING_OPENED, DeviceOpenings, FinishedOpening};
 use super::{Disks, folder};
 use crate::chunk_rpc::server::LocalDevices;
@@ -282,6 +283,8 @@ fn look(disks: &Disks, entry: &DeviceFolder, id: DeviceId) -> FolderSight {
     match folder::check_mounted(entry, &disks.config.node.data_dir) {
         Err(refusal) => FolderSight::Unmounted(refusal.to_string()),
         Ok(()) if is_vacant(&entry.path).unwrap_or(false) => FolderSight::Empty,
+        // The replacement makes the folder.
+        Ok(()) if is_new_volume(entry, &disks.folders()) => FolderSight::Empty,
         Ok(()) => FolderSight::Other,
     }
 }

@@ -87,6 +87,7 @@ pub async fn join(config: &Config, token: &JoinToken) -> Result<StoredIdentity, 
         rpc_address: advertised(config.rpc.advertise.as_ref(), config.rpc.listen),
         version: crate::upgrade::version(),
         certificate_request: certificate_request(&key)?.into(),
+        key_for_node: 0,
     };
     let reply = ask(token, &request).await?;
     store_reply(config, &folder, token, &reply, Zeroizing::new(key.serialize_der()))
@@ -124,7 +125,7 @@ pub fn advertised(configured: Option<&String>, listen: std::net::SocketAddr) -> 
     configured.cloned().unwrap_or_else(|| listen.to_string())
 }
 
-async fn ask(token: &JoinToken, request: &JoinRequest) -> Result<JoinReply, JoinError> {
+pub(super) async fn ask(token: &JoinToken, request: &JoinRequest) -> Result<JoinReply, JoinError> {
     let mut reasons = Vec::new();
     for address in &token.addresses {
         if let Err(error) = lookup::first_answer(address).await {

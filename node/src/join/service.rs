@@ -109,6 +109,9 @@ impl JoinService {
 
     async fn admit(&self, request: &JoinRequest) -> Result<JoinReply, Status> {
         let deadline = Instant::now() + DEADLINE;
+        if request.key_for_node != 0 {
+            return self.resend_key(request, deadline).await;
+        }
         check(request)?;
         let public_key = PublicKeyInfo::of_request(&request.certificate_request)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
@@ -161,6 +164,35 @@ impl JoinService {
         })
     }
 
+    /// Sends the master key to a member that has lost it. A join token is not enough for that.
+    async fn resend_key(
+        &self,
+        request: &JoinRequest,
+        deadline: Instant,
+    ) -> Result<JoinReply, Status> {
+        if !self.has_join_secret(request).await {
+            return Err(Status::permission_denied("only the join secret can fetch a lost key"));
+        }
+        let node = NodeId(request.key_for_node);
+        // The nodes that lack their keys may be the majority, so this cannot insist on a quorum.
+        let view = self.metadata.system(deadline).await;
+        let view = view.unwrap_or_else(|_no_quorum| self.metadata.system_stale());
+        let record = view.node(node).map_err(from_state)?;
+        let Some(member) = record.filter(|it| it.state() != meta::NodeState::Removed) else {
+            return Err(Status::permission_denied(format!(
+                "node {node} is not a member any more; empty its folders to join as a new node"
+            )));
+        };
+        tracing::warn!(%node, name = %member.name, "a node has fetched its lost master key");
+        let master_key = Bytes::copy_from_slice(self.master.expose());
+        Ok(JoinReply { master_key, ..JoinReply::default() })
+    }
+
+    async fn has_join_secret(&self, request: &JoinRequest) -> bool {
+        let shared = self.secret().await.map(|it| it.token_secret(self.master.cluster()));
+        shared.is_some_and(|shared| hash(shared.as_slice()) == hash(&request.secret))
+    }
+
     /// Returns the hash of the request's token. A holder of the join secret first gets a token for
     /// its key, so that a repeated request finds the same one.
     async fn token_hash(
@@ -169,10 +201,8 @@ impl JoinService {
         public_key: &PublicKeyInfo,
         deadline: Instant,
     ) -> Result<[u8; 32], Status> {
-        let sent = hash(&request.secret);
-        let shared = self.secret().await.map(|it| it.token_secret(self.master.cluster()));
-        if shared.is_none_or(|shared| hash(shared.as_slice()) != sent) {
-            return Ok(sent);
+        if !self.has_join_secret(request).await {
+            return Ok(hash(&request.secret));
         }
         let own = hash(&[&request.secret[..], &public_key.sha256()[..]].concat());
         let view = self.metadata.system(deadline).await.map_err(from_query)?;
@@ -335,8 +365,9 @@ fn refuse_known_name(view: &SystemView, name: &str) -> Result<(), Status> {
     let nodes = view.nodes().map_err(from_state)?;
     match nodes.iter().find(|node| node.name == name && node.state() != meta::NodeState::Removed) {
         Some(node) => Err(Status::already_exists(format!(
-            "node {} is already named {name}: choose a different node.name, or run \
-             `skep node replace {name}` if that node is dead",
+            "node {} is already named {name}. If it is dead or has lost its folders, run `skep \
+             node replace {name} --yes` on another node (or `skep node remove`), and join again. \
+             Otherwise choose a different node.name",
             node.id
         ))),
         None => Ok(()),

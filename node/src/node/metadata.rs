@@ -90,7 +90,7 @@ pub(crate) fn options_with_key(
 }
 
 /// Aborts the process before anything else can be acknowledged. No destructor runs.
-fn end_process(message: &str) {
+pub(super) fn end_process(message: &str) {
     log_queue::flush_around(|| tracing::error!("the node cannot continue: {message}"));
     std::process::abort();
 }

@@ -45,6 +45,7 @@ struct ReadinessState {
     why_not_registered: Option<String>,
     is_rejoining: bool,
     is_arriving: bool,
+    is_log_gone: bool,
     fresh_at: Option<Instant>,
     why_not_fresh: String,
     clock_off: Option<Duration>,
@@ -85,6 +86,11 @@ impl ReadinessTracker {
         self.facts().is_arriving = is_arriving;
     }
 
+    /// Records whether the node runs on without the files of its log.
+    pub(super) fn log_gone(&self, is_log_gone: bool) {
+        self.facts().is_log_gone = is_log_gone;
+    }
+
     /// Records the result of reading the system group.
     pub(super) fn read(&self, result: Result<(), String>) {
         let mut facts = self.facts();
@@ -119,6 +125,9 @@ impl ReadinessTracker {
         }
         if facts.is_rejoining {
             reasons.push("this node has lost its log, and does not vote again yet".to_owned());
+        }
+        if facts.is_log_gone {
+            reasons.push(super::LOG_GONE.to_owned());
         }
         if !is_fresh {
             let why =
@@ -212,6 +221,10 @@ impl NodePort for Port {
         Box::pin(crate::converter::convert(task, source))
     }
 
+    fn converters_max(&self) -> usize {
+        crate::config::MemoryPlan::of_this_process().converters()
+    }
+
     fn live_nodes(&self) -> LiveNodes {
         let (own, mut alive) = (self.status.node, self.status.health.alive());
         alive.retain(|node, is_alive| *is_alive && *node != own);
@@ -242,6 +255,10 @@ impl NodePort for Port {
             *recent = Some((Instant::now(), status.clone()));
             status
         })
+    }
+
+    fn causes(&self, status: &ClusterStatus) -> Vec<skep_api::ports::WarningCause> {
+        crate::status::causes::of_status(status, crate::clock::System.now_micros() / 1_000_000)
     }
 
     fn protocols(&self) -> &ProtocolMeters {

@@ -19,7 +19,7 @@ use super::shards::DeferredShardHandler;
 use super::upkeep::Registration;
 use super::{
     Addresses, Node, NodeBase, NodeStartError, RpcTask, Servers, TASKS_STOP_TIMEOUT, arrival,
-    devices, first_call, upkeep,
+    devices, first_call, next_start, upkeep,
 };
 use crate::admin_rpc::wire::admin_server::AdminServer;
 use crate::admin_rpc::{AdminParts, AdminService};
@@ -247,7 +247,9 @@ impl StartingNode {
                 base.tls.clone(),
                 base.https.clone(),
                 disks.report.subscribe(),
-            ),
+                next_start::spawn(base, &self.metadata, &self.readiness, &self.tasks),
+            )
+            .with_devices(storage.local.clone()),
         };
         let data_dir = base.config.node.data_dir.clone();
         self.tasks.spawn("growth", status.clone().measure_growth(data_dir, self.tasks.stopping()));

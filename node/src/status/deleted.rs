@@ -24,10 +24,19 @@ use super::{PAGE, RESPONSE_TIMEOUT};
 const SCAN_TIME: Duration = Duration::from_millis(300);
 /// The pause before a scan is repeated, for each page that it has needed beyond the first.
 const PAUSE_PER_PAGE: Duration = Duration::from_secs(1);
+/// The number of such pauses after even the shortest scan of kept versions.
+const KEPT_PAUSES_MIN: u32 = 10;
 
 /// The scans of all datasources, by id.
 #[derive(Clone, Debug, Default)]
-pub struct DeletedScans(Arc<Mutex<BTreeMap<u64, DeletedScan>>>);
+pub struct DeletedScans(Arc<Mutex<BTreeMap<(u64, ScannedRows), DeletedScan>>>);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum ScannedRows {
+    Deleted,
+    /// The versions that only a versioned bucket keeps.
+    Kept,
+}
 
 #[derive(Debug, Default)]
 struct DeletedScan {
@@ -45,15 +54,24 @@ impl DeletedScans {
         let mut scans = self.0.lock().await;
         for row in &mut status.datasources {
             if row.unlinked_bytes == 0 && row.old_version_bytes == 0 {
-                scans.remove(&row.id);
+                scans.remove(&(row.id, ScannedRows::Deleted));
                 continue;
             }
-            let scan = scans.entry(row.id).or_default();
-            scan.advance(metadata, row, until).await;
-            let found = scan.complete.as_ref().map_or(&scan.partial, |(found, _)| found);
+            let scan = scans.entry((row.id, ScannedRows::Deleted)).or_default();
+            scan.advance(metadata, row, ScannedRows::Deleted, until).await;
+            let found = scan.found();
             (row.deleted_bytes, row.expired_bytes) = (found.bytes, found.expired_bytes);
             row.deleted_at_least = scan.complete.is_none();
             row.old_version_bytes = row.old_version_bytes.saturating_sub(row.expired_bytes);
+        }
+        // These scans have their own time, so that a long scan of deleted files cannot starve them.
+        let until = Instant::now() + SCAN_TIME / 3;
+        for row in &mut status.datasources {
+            if row.stored_bytes > 0 && metadata.level() >= Level::FOUR {
+                let scan = scans.entry((row.id, ScannedRows::Kept)).or_default();
+                scan.advance(metadata, row, ScannedRows::Kept, until).await;
+                row.old_version_bytes = row.old_version_bytes.saturating_add(scan.found().bytes);
+            }
         }
         // The advice names datasources, so it needs the sums of their parts.
         super::parts::sum_up(status, &metadata.system_stale());
@@ -63,17 +81,29 @@ impl DeletedScans {
 }
 
 impl DeletedScan {
-    async fn advance(&mut self, metadata: &Metadata, row: &DatasourceStatus, until: Instant) {
+    fn found(&self) -> &meta::DeletedPage {
+        self.complete.as_ref().map_or(&self.partial, |(found, _)| found)
+    }
+
+    async fn advance(
+        &mut self,
+        metadata: &Metadata,
+        row: &DatasourceStatus,
+        scanned: ScannedRows,
+        until: Instant,
+    ) {
         if self.complete.as_ref().is_some_and(|(_, due)| Instant::now() < *due) {
             return;
         }
         while Instant::now() < until {
             let after = self.partial.cursor.clone();
-            let Some(page) = read_page(metadata, row, after).await else { return };
+            let Some(page) = read_page(metadata, row, scanned, after).await else { return };
             self.partial.bytes += page.bytes;
             self.partial.expired_bytes += page.expired_bytes;
             self.partial.cursor = page.cursor;
             if self.partial.cursor.is_empty() {
+                // Most datasources have no kept version, and must leave the time to the others.
+                self.pages += if scanned == ScannedRows::Kept { KEPT_PAUSES_MIN } else { 0 };
                 let due = Instant::now() + PAUSE_PER_PAGE * std::mem::take(&mut self.pages);
                 self.complete = Some((std::mem::take(&mut self.partial), due));
                 return;
@@ -86,10 +116,12 @@ impl DeletedScan {
 async fn read_page(
     metadata: &Metadata,
     row: &DatasourceStatus,
+    scanned: ScannedRows,
     after: Bytes,
 ) -> Option<meta::DeletedPage> {
     let what = if metadata.level() >= Level::TWO {
-        query::What::Deleted(meta::DeletedQuery { after, deleted_until: u64::MAX })
+        let kept = scanned == ScannedRows::Kept;
+        query::What::Deleted(meta::DeletedQuery { after, deleted_until: u64::MAX, kept })
     } else {
         // Release 0.1.0 can only say what a policy that keeps no deleted files would drop.
         let policy = Some(policy::keep_until_deleted());

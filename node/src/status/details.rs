@@ -13,20 +13,25 @@ use skep_raft::workers::WorkerName;
 use time::OffsetDateTime;
 use tokio::sync::watch;
 
+use crate::chunk_rpc::server::LocalDevices;
 use crate::config::Config;
 use crate::disks::report::FolderReport;
+use crate::node::CANNOT_RESTART;
 use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeTls, renewal};
+use crate::workers::sweep::unknown;
 
 /// The source of this node's own facts.
 #[derive(Clone, Debug)]
 pub struct DetailsSource {
     setup: NodeSetup,
+    devices: Option<LocalDevices>,
     tls: Arc<NodeTls>,
     served: Option<Arc<ServedCertificate>>,
     pub(crate) protocols: ProtocolMeters,
     pub(crate) outages: OutsideOutages,
     folders: watch::Receiver<FolderReport>,
+    start_faults: watch::Receiver<Vec<String>>,
 }
 
 /// The facts of one node, as it sends them to another.
@@ -41,6 +46,9 @@ pub(crate) struct NodeDetails {
     /// The warnings about outside servers.
     #[serde(default)]
     outages: Vec<String>,
+    /// The reasons why the node could not start again.
+    #[serde(default)]
+    start_faults: Vec<String>,
 }
 
 impl DetailsSource {
@@ -51,6 +59,7 @@ impl DetailsSource {
         tls: Arc<NodeTls>,
         served: Option<Arc<ServedCertificate>>,
         folders: watch::Receiver<FolderReport>,
+        start_faults: watch::Receiver<Vec<String>>,
     ) -> Self {
         let https = config.api.tls.as_ref().map(|tls| tls.certificate_file.as_path());
         let setup = NodeSetup {
@@ -68,12 +77,19 @@ impl DetailsSource {
         };
         Self {
             setup,
+            devices: None,
             tls,
             served,
             folders,
+            start_faults,
             protocols: ProtocolMeters::default(),
             outages: OutsideOutages::default(),
         }
+    }
+
+    /// Adds what the sweep finds on these devices to the facts.
+    pub(crate) fn with_devices(self, devices: LocalDevices) -> Self {
+        Self { devices: Some(devices), ..self }
     }
 
     /// Returns the current facts.
@@ -84,6 +100,8 @@ impl DetailsSource {
             transfers.sources.extend(own.sources.iter().map(|device| device.0));
             transfers.targets.extend(own.targets.iter().map(|device| device.0));
         }
+        let mut folders = self.folders.borrow().clone();
+        folders.advice.extend(self.devices.as_ref().and_then(unknown::advice));
         let expiry = renewal::ends_at(&self.tls.certificate());
         NodeDetails {
             setup: Some(NodeSetup {
@@ -98,8 +116,9 @@ impl DetailsSource {
             certificate_expires_at: expiry.ok().and_then(seconds),
             protocols: self.protocols.report(self.setup.node),
             transfers,
-            folders: self.folders.borrow().clone(),
+            folders,
             outages: self.outages.warnings(&metadata.system_stale()),
+            start_faults: self.start_faults.borrow().clone(),
         }
     }
 }
@@ -114,7 +133,14 @@ impl NodeDetails {
             transfers: TransferStatus::default(),
             folders: FolderReport::default(),
             outages: Vec::new(),
+            start_faults: Vec::new(),
         }
+    }
+
+    /// Returns a sentence for each reason why `node` could not start again.
+    pub(super) fn start_warnings(&self, node: NodeId) -> Vec<String> {
+        let faults = self.start_faults.iter();
+        faults.map(|fault| format!("node {} {CANNOT_RESTART}: {fault}", node.0)).collect()
     }
 
     /// Adds the facts of `node` to a status that already lists the nodes.
@@ -122,6 +148,7 @@ impl NodeDetails {
         if let Some(row) = status.nodes.iter_mut().find(|row| row.id == node.0) {
             row.certificate_expires_at = self.certificate_expires_at;
         }
+        status.warnings.extend(self.start_warnings(node));
         self.folders.add_to(status, node);
         status
             .warnings

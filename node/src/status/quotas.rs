@@ -81,6 +81,7 @@ impl StatusSource {
             Ok(Ok(Some(meta::answer::What::Absence(_)))) => meta::FolderSums::default(),
             Ok(Ok(_) | Err(_)) | Err(_) => return row,
         };
+        let sums = sums.for_quota();
         QuotaStatus {
             used_bytes: sums.bytes,
             used_entries: sums.files.saturating_add(sums.folders),

@@ -47,6 +47,11 @@ impl StatusSource {
         join_all(asked).await
     }
 
+    /// Returns the reasons why a node could not start again. A silent node gives none.
+    pub(crate) async fn start_warnings(&self, node: NodeId) -> Vec<String> {
+        self.report_of(node).await.details.start_warnings(node)
+    }
+
     async fn report_of(&self, node: NodeId) -> NodeReport {
         if node == self.node {
             let details = self.details.report(&self.metadata);

@@ -1,5 +1,6 @@
 //! TLS to a server that cannot be verified yet. It serves only to fetch the introduction of
-//! `join::secret`, which carries its own proof. Never send anything over it.
+//! `join::secret`, which carries its own proof, and the local `/readyz`.
+//! Never send a secret over it.
 
 use std::sync::Arc;
 

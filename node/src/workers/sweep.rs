@@ -10,6 +10,7 @@
 //! unreferenced. So no command in flight can add a reference to a shard that the sweep deletes.
 
 mod device;
+pub(crate) mod unknown;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,6 +28,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use self::device::DeviceSweep;
+use self::unknown::DatasourceIds;
 use super::calls::GroupCalls;
 use crate::chunk_io::{Groups, clock_stamp};
 use crate::chunk_rpc::ShardTransport;
@@ -59,6 +61,8 @@ pub struct SweepWorker {
     health: DeviceHealth,
     /// The log index of each group at the start of its last sweep.
     indexes: BTreeMap<DatasourceId, u64>,
+    /// The ids at the start of the sweep.
+    pub(crate) ids: DatasourceIds,
 }
 
 /// The devices of one sweep.
@@ -92,6 +96,7 @@ impl SweepWorker {
             local: None,
             health: DeviceHealth::default(),
             indexes: BTreeMap::new(),
+            ids: DatasourceIds::default(),
         }
     }
 
@@ -117,6 +122,7 @@ impl SweepWorker {
             if std::mem::replace(&mut level, raft.level()) < Level::FOUR {
                 devices.values().for_each(|candidates| candidates.request_full_pass());
             }
+            self.ids = DatasourceIds::read(&raft.system_stale()).unwrap_or_default();
             let _busy = self.worker.busy();
             match stop.run_until_cancelled(self.sweep(&devices, &datasources)).await {
                 Some(0) => {}

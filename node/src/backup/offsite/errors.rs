@@ -47,7 +47,8 @@ pub(crate) enum OffsiteError {
     NotS3,
     #[error(
         "the key or recovery sheet does not open this target: it belongs to cluster {key}, and \
-         the target to cluster {target}"
+         the target to cluster {target}. After a restore with --new-key, old backups need the old \
+         sheet (--sheet), and new ones an empty target"
     )]
     WrongKey { key: ClusterId, target: String },
     #[error("the target holds no complete backup; `skep backup run` continues an unfinished one")]

@@ -1,6 +1,7 @@
 //! Writes a folder or a file of a backup as plain files, without a cluster.
 
 mod home_names;
+mod kept_versions;
 mod selection;
 
 use std::fs;
@@ -13,7 +14,7 @@ use skep_metadata::keys::{CurrentKey, VersionKey};
 use skep_metadata::state::read;
 use skep_metadata::store::{Changes, Direction, Family, ReadState, StateStore};
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{CurrentRecord, EntryKind};
+use skep_metadata::wire::meta::v1::{CurrentRecord, EntryKind, VersionRecord};
 use skep_placement::ids::{ContentId, EntryId, GroupId};
 
 use self::home_names::HomeNames;
@@ -67,6 +68,10 @@ impl Extraction<'_> {
                 let state = self.load(group).await?;
                 tree.make_absolute(state.as_ref())?;
                 is_found |= self.write_tree(state.as_ref(), &tree, &homes, &mut done).await?;
+                if self.with_versions {
+                    is_found |=
+                        kept_versions::write(self, state.as_ref(), &tree, &mut done).await?;
+                }
             }
         }
         if !is_found {
@@ -140,7 +145,7 @@ impl Extraction<'_> {
             let (_, version) = row?;
             let (name, mtime_micros) = if version.number == file.version_number {
                 (name.to_owned(), file.mtime)
-            } else if self.with_versions && !version.is_placeholder && version.hidden_at == 0 {
+            } else if self.with_versions && is_older_version(&version) {
                 (format!("{name}.~{}~", version.number), version.mtime)
             } else {
                 continue;
@@ -168,4 +173,9 @@ impl Extraction<'_> {
         tokio::task::yield_now().await;
         Ok(())
     }
+}
+
+/// Returns true if a row that is not current counts among a file's versions.
+fn is_older_version(version: &VersionRecord) -> bool {
+    !version.is_placeholder && version.hidden_at == 0
 }

@@ -20,6 +20,7 @@ use skep_placement::ids::{ClusterId, DeviceId, GroupId, NodeId};
 
 use super::catalog::Catalog;
 use super::errors::OffsiteError;
+use super::key_change::KeyChange;
 use super::manifest::BackupManifest;
 use super::pages::{decode, is_of_kind};
 use super::work_meter::WorkMeter;
@@ -50,16 +51,24 @@ pub(crate) fn require_empty(config: &Config) -> Result<(), OffsiteError> {
     Ok(())
 }
 
-/// Restores the metadata on the configured node, which must have the master key. With a `key`,
-/// the new cluster is encrypted.
+/// The id and the keys of the restored cluster.
+pub(crate) struct RestoredKeys<'a> {
+    pub(crate) cluster: ClusterId,
+    /// The key of its files, or `None` if it is not encrypted.
+    pub(crate) key: Option<DiskKey>,
+    /// The change of its master key, or `None` if it keeps that of the backup.
+    pub(crate) change: Option<&'a mut KeyChange>,
+}
+
+/// Restores the metadata on the configured node, which must have the master key.
 pub(crate) async fn restore(
     config: &Config,
-    cluster: ClusterId,
-    key: Option<DiskKey>,
+    keys: RestoredKeys<'_>,
     catalog: &Catalog,
     manifest: &BackupManifest,
     meter: &WorkMeter,
 ) -> Result<(), OffsiteError> {
+    let RestoredKeys { cluster, key, mut change } = keys;
     meter.begin("reading metadata", 0);
     let mut backup = catalog.scratch.begin_backup(key.clone())?;
     (backup.cluster, backup.made_at) = (cluster.to_string(), manifest.summary.made_at * 1_000_000);
@@ -68,6 +77,11 @@ pub(crate) async fn restore(
         let mut pages = catalog.pages(&group.pages);
         while let Some(mut page) = pages.try_next().await? {
             detach(&mut page, backup.made_at)?;
+            if let Some(change) = &mut change
+                && GroupId(group.id) == GroupId::SYSTEM
+            {
+                change.rewrite(&mut page)?;
+            }
             backup.note_level(&page)?;
             file.write(&page)?;
             rows += page.rows.len();

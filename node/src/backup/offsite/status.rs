@@ -10,6 +10,7 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{BackupRecord, BackupSchedule};
 use skep_raft::handle::Metadata;
 
+use super::writer::{self, WRITER_REMOVED};
 use crate::clock::System;
 
 /// The warning of a cluster that awaits its contents.
@@ -75,11 +76,19 @@ pub(crate) fn is_running(metadata: &Metadata) -> bool {
 
 /// Adds the backups and their warnings to the status.
 pub(crate) fn add_to(status: &mut ClusterStatus, metadata: &Metadata) {
-    let record = current(metadata, &metadata.system_stale());
+    let view = metadata.system_stale();
+    let mut record = current(metadata, &view);
     if record.awaits_contents {
         status.warnings.insert(0, UNFINISHED_RESTORE.to_owned());
     }
-    if let Some(schedule) = &record.schedule {
+    if let Some(schedule) = record.schedule.as_mut().filter(|it| writer::is_removed(&view, it)) {
+        WRITER_REMOVED.clone_into(&mut schedule.last_error);
+        let target = &schedule.target;
+        status.warnings.push(format!("the backups to {target} have stopped: {WRITER_REMOVED}"));
+    } else if let Some(schedule) = &record.schedule {
+        if writer::is_leaving(&view, schedule) {
+            status.warnings.push(writer::leaving_warning(schedule));
+        }
         let (target, error) = (&schedule.target, &schedule.last_error);
         let is_late =
             schedule.due_at.saturating_add(OVERDUE_SECONDS * SECOND_MICROS) < now(metadata);

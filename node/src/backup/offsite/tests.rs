@@ -1,6 +1,7 @@
 //! Tests the formats, the parsers and the retention rules. Real clusters are in `chaos-tests`.
 
 mod bucket;
+mod key_change;
 mod runs;
 mod stuck_runs;
 mod wrong_answers;

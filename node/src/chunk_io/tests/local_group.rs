@@ -151,11 +151,11 @@ pub(super) fn put(name: &str, chunks: &[meta::StoredChunk]) -> meta::Command {
     }))
 }
 
-fn path(name: &str) -> meta::EntryPath {
+pub(super) fn path(name: &str) -> meta::EntryPath {
     meta::EntryPath::new(vec![0; 16].into(), vec![name.to_owned()])
 }
 
-fn tree(what: meta::tree_command::What) -> meta::Command {
+pub(super) fn tree(what: meta::tree_command::What) -> meta::Command {
     let what = Some(meta::command::What::Tree(meta::TreeCommand { what: Some(what) }));
     meta::Command { what, ..Default::default() }
 }

@@ -2,7 +2,12 @@
 
 use std::ops::Range;
 
-use super::local_group::{LocalGroup, put};
+use bytes::Bytes;
+use skep_metadata::level::Level;
+use skep_metadata::state::object_id;
+use skep_metadata::wire::meta::v1::{self as meta, tree_command::What};
+
+use super::local_group::{LocalGroup, path, put, tree};
 use super::rig::{DATASOURCE, DeviceFault, Rig, Settings, instance_of, large};
 use crate::chunk_io::{TailCheck, TailReport};
 use crate::chunk_rpc::ShardTransport;
@@ -65,6 +70,36 @@ async fn a_file_without_an_earlier_version_is_reported_and_kept() {
     let (rig, group) = versions(&[3]).await;
     assert_unresolved(&check(&rig, &group, 1..2).await, "no earlier version");
     assert_eq!(group.file("f").version.unwrap().number, 1);
+}
+
+#[tokio::test]
+async fn a_lost_version_of_a_bucket_gets_the_command_that_deletes_it() {
+    let (rig, group) = versions(&[]).await;
+    let apply =
+        |what| group.apply(meta::Command { level: Level::THREE.to_wire(), ..tree(what) }).unwrap();
+    let root = Bytes::from_static(&[7; 16]);
+    apply(What::CreateFolder(meta::CreateFolder {
+        path: Some(path("my.vault.1")),
+        entry: root.clone(),
+        root_of: Some(meta::RootOf { workspace: root.clone(), slug: "my.vault".to_owned() }),
+        ..Default::default()
+    }));
+    let part = Some(meta::set_root_rules::Part::Versioned(true));
+    let rules = meta::key_command::What::SetRules(meta::SetRootRules { root: root.clone(), part });
+    apply(What::Key(meta::KeyCommand { what: Some(rules) }));
+    let Some(meta::command::What::Tree(meta::TreeCommand { what: Some(What::PutFile(file)) })) =
+        put("", &rig.store(&large()).await).what
+    else {
+        panic!("the command stores no file")
+    };
+    let path = Some(meta::EntryPath::new(root, vec!["it's".to_owned()]));
+    let file = meta::PutFile { path, recursive: true, implicit_parents: true, ..file };
+    let id = object_id::text(apply(What::PutFile(file)).done.entry.unwrap().object_id.unwrap());
+    for (device, key) in rig.devices.stored() {
+        rig.devices.delete(device, key).await.unwrap();
+    }
+    let command = format!(r"delete-object --bucket 'my.vault' --key='it'\''s' --version-id {id}");
+    assert_unresolved(&check(&rig, &group, 3..4).await, &command);
 }
 
 #[tokio::test]

@@ -8,13 +8,14 @@ use bytes::Bytes;
 use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
-use skep_placement::ids::{ChunkId, InstanceId, Stamp};
+use skep_placement::ids::{ChunkId, DatasourceId, InstanceId, Stamp};
 
 use super::collecting::collect;
 use super::local_group::{LocalGroup, put};
 use super::rig::{DATASOURCE, Rig, Settings, instance_of, large, map};
 use crate::chunk_rpc::ShardTransport;
 use crate::device_store::{ShardHeader, ShardKey, ShardRecord, SweepCandidates};
+use crate::workers::sweep::unknown::DatasourceIds;
 use crate::workers::sweep::{SweepWorker, SweptDevices};
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -121,6 +122,27 @@ async fn an_abandoned_deletion_starts_a_full_pass() {
     swept.rig.maps.publish(silent);
     assert_eq!(collect(&swept.rig, &swept.group, listed).await, 1);
     assert_eq!(swept.sweep().await, 1);
+}
+
+#[tokio::test]
+async fn unknown_shards_are_counted_and_freed_only_on_request() {
+    let mut swept = SweptRig::new().await;
+    // The datasources are: silent, lost, lost after the request, and newer than this node's view.
+    let owners = [500, 600, 1_500, 2_000];
+    for id in owners {
+        swept.write(ShardHeader { datasource: DatasourceId(id), ..swept.orphan(id) }).await;
+    }
+    let length = u64::from(swept.header.payload_length);
+    for (freed_below, deleted, left) in [(0, 0, 2), (0, 0, 2), (1_000, 1, 1)] {
+        swept.worker.ids =
+            DatasourceIds { known: [DATASOURCE.0, 500].into(), next: 2_000, freed_below };
+        assert_eq!(swept.sweep().await, deleted);
+        assert_eq!(swept.candidates.unknown_bytes(), left * length);
+    }
+    for id in owners {
+        let found = swept.rig.devices.stat(swept.rig.set[0], swept.orphan(id).key()).await;
+        assert_eq!(found.is_ok(), id != 600, "{id}");
+    }
 }
 
 #[tokio::test]

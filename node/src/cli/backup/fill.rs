@@ -5,6 +5,7 @@
 //! Invariant: a restore ends only when no chunk is missing, or the operator accepts the loss.
 
 use std::iter;
+use std::path::PathBuf;
 
 use bytes::Bytes;
 use clap::Args;
@@ -17,7 +18,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::GroupId;
 use tokio::sync::Semaphore;
 
-use super::access::TargetOptions;
+use super::access::{TargetOptions, read_sheet};
 use super::calls::{BackupCalls, command, request};
 use crate::admin_rpc::wire::offsite_request::What;
 use crate::admin_rpc::wire::{OffsiteRequest, PlanBackupRequest};
@@ -45,6 +46,9 @@ pub(super) struct FillArguments {
     /// Ends a restore although contents are missing. Without a target, nothing more is restored.
     #[arg(long)]
     accept_loss: bool,
+    /// A file with the target's recovery sheet, if the cluster was restored with --new-key.
+    #[arg(long, value_name = "FILE", requires = "target")]
+    sheet: Option<PathBuf>,
     #[command(flatten)]
     options: TargetOptions,
     #[command(flatten)]
@@ -96,7 +100,10 @@ impl FillArguments {
         let mut groups: Vec<GroupId> = plan.groups.iter().map(|it| GroupId(it.group)).collect();
         groups.retain(|group| *group != GroupId::SYSTEM);
         let Some(location) = &self.target else { return count_missing(calls, &groups).await };
-        let master = MasterKey::load(&config.node.master_key_file)?;
+        let master = match &self.sheet {
+            Some(sheet) => read_sheet(sheet)?,
+            None => MasterKey::load(&config.node.master_key_file)?,
+        };
         let target = self.options.open(location, &master, IfNew::Refuse).await?;
         let scratch = self.options.scratch.as_ref().unwrap_or(&config.node.data_dir);
         let work = self.options.watch(&meter, async {

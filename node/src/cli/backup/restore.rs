@@ -8,11 +8,13 @@ use super::access::{TargetOptions, read_sheet};
 use super::display::moment;
 use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::errors::OffsiteError;
+use crate::backup::offsite::first_node::RestoredKeys;
+use crate::backup::offsite::key_change::{ExposedSecrets, KeyChange};
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::manifest::BackupManifest;
 use crate::backup::offsite::target::IfNew;
 use crate::backup::offsite::work_meter::WorkMeter;
-use crate::backup::offsite::{first_node, verify};
+use crate::backup::offsite::{first_node, new_key, verify};
 use crate::cli::errors::CliError;
 use crate::cli::output;
 use crate::config::Config;
@@ -26,6 +28,15 @@ The metadata is restored. Next:
   3. Run `skep backup fill TARGET`. Until it ends, files above 4 KiB cannot be read.
   4. Unless this is a drill, run `skep backup schedule TARGET` again.";
 
+const NEXT_STEPS_WITH_NEW_KEY: &str = "
+The metadata is restored. Next:
+  1. Print the new recovery sheet with `skep key export`, store it safely, and start this node.
+  2. Make sure that no other node has the old join secret (rpc.join_secret_file), or it would give
+     the new key to whoever knows that secret.
+  3. Add the other nodes with `skep join-token` and `skep join`, and start them.
+  4. Run `skep backup fill TARGET --sheet OLD_SHEET`. Until then, files above 4 KiB cannot be read.
+  5. Run and schedule backups to an empty target. Keep the old sheet until one has succeeded.";
+
 /// The arguments of a restore from a target.
 pub(in crate::cli) struct OffsiteRestore<'a> {
     pub(in crate::cli) location: &'a TargetLocation,
@@ -35,6 +46,7 @@ pub(in crate::cli) struct OffsiteRestore<'a> {
     pub(in crate::cli) yes: bool,
     pub(in crate::cli) force: bool,
     pub(in crate::cli) encrypt: bool,
+    pub(in crate::cli) new_key: bool,
 }
 
 impl OffsiteRestore<'_> {
@@ -48,25 +60,31 @@ impl OffsiteRestore<'_> {
         let manifest = BackupManifest::read(&target, self.backup).await?;
         let (summary, meter) = (&manifest.summary, WorkMeter::default());
         let encrypted = self.encrypt || manifest.encrypted;
-        let key = AtRest::encrypted_if(encrypted).key(&master);
         first_node::require_empty(config)?;
+        if self.new_key {
+            new_key::drawn_before(config)?;
+        }
         let work = options.watch(&meter, async {
             let catalog = Catalog::load(&target, &options.scratch_or_temporary(), &meter).await?;
             meter.begin("checking the backup", 0);
             let missing = self.check(&catalog, &summary.id).await?;
-            if self.yes {
-                master.store(key_file)?;
-                first_node::restore(config, master.cluster(), key, &catalog, &manifest, &meter)
-                    .await?;
+            if !self.yes {
+                return Ok((missing, None));
             }
-            Ok(missing)
+            let (stored, mut change) = self.store_key(config, &master)?;
+            let key = AtRest::encrypted_if(encrypted).key(&stored);
+            let keys = RestoredKeys { cluster: stored.cluster(), key, change: change.as_mut() };
+            first_node::restore(config, keys, &catalog, &manifest, &meter).await?;
+            Ok((missing, change.map(KeyChange::finish)))
         });
-        let missing = work.await?;
+        let (missing, exposed) = work.await?;
         let result = json!({
             "backup": summary,
             "missing_chunks": missing,
             "restored": self.yes,
             "encrypted": encrypted,
+            "new_key": self.new_key,
+            "known_to_old_key": exposed,
         });
         options.print(&result, || {
             let (made_at, size) = (moment(summary.made_at), output::bytes(summary.total_bytes));
@@ -76,14 +94,33 @@ impl OffsiteRestore<'_> {
             } else {
                 "the new cluster is not encrypted at rest; --encrypt would change that"
             });
+            if self.new_key {
+                show_key_change(config, exposed.as_ref());
+            }
             if self.yes {
-                output::line(NEXT_STEPS.replace("TARGET", &self.location.to_string()));
+                let steps = if self.new_key { NEXT_STEPS_WITH_NEW_KEY } else { NEXT_STEPS };
+                output::line(steps.replace("TARGET", &self.location.to_string()));
             }
         });
         if !self.yes {
             output::note("nothing was changed; to proceed, run the command again with --yes");
         }
         Ok(())
+    }
+
+    /// Stores and returns the master key of the restored cluster.
+    fn store_key(
+        &self,
+        config: &Config,
+        of_backup: &MasterKey,
+    ) -> Result<(MasterKey, Option<KeyChange>), CliError> {
+        if !self.new_key {
+            of_backup.store(&config.node.master_key_file)?;
+            return Ok((of_backup.clone(), None));
+        }
+        let new = new_key::store(config)?;
+        let change = KeyChange::between(of_backup, &new)?;
+        Ok((new, Some(change)))
     }
 
     /// Returns the number of missing chunks, if the operator has accepted their loss.
@@ -98,4 +135,24 @@ impl OffsiteRestore<'_> {
             count => Ok(count),
         }
     }
+}
+
+fn show_key_change(config: &Config, exposed: Option<&ExposedSecrets>) {
+    output::line("it gets a new id, master key and certificate authority, and new OIDC keys");
+    if let Some(file) = &config.rpc.join_secret_file {
+        output::line(format!("{} gets a new join secret, for all nodes", file.display()));
+    }
+    let Some(exposed) = exposed else { return };
+    let mut rows = Vec::new();
+    for (kind, names) in [
+        ("second factor", exposed.second_factors.as_slice()),
+        ("S3 key", exposed.s3_keys.as_slice()),
+        ("connector", exposed.connectors.as_slice()),
+        ("mail server", exposed.mail_server.as_slice()),
+        ("unsent mail", exposed.unsent_mails.as_slice()),
+    ] {
+        rows.extend(names.iter().map(|name| vec![kind.to_owned(), name.clone()]));
+    }
+    output::heading("still valid, and known to whoever has the old key");
+    output::table(&["secret", "name"], rows, "none");
 }

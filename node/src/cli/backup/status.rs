@@ -7,6 +7,7 @@ use serde_json::Value;
 use skep_api::ports::BackupStatus;
 
 use super::display::{describe, moment};
+use crate::backup::offsite::writer::WRITER_REMOVED;
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::{amount, output, status};
@@ -54,14 +55,19 @@ pub(in crate::cli) fn within(cluster: &Value) -> BackupStatus {
 
 pub(in crate::cli) fn show(status: &BackupStatus) {
     let last = status.last_success_at.map_or_else(|| "none".to_owned(), moment);
+    let error = status.schedule.as_ref().and_then(|it| it.last_error.as_deref());
+    let has_stopped = error == Some(WRITER_REMOVED);
     let plan = status.schedule.as_ref().map(|it| {
+        if has_stopped {
+            return format!("the backups to {} have stopped: {WRITER_REMOVED}", it.target);
+        }
         let (every, next) = (amount::age_text(it.every_seconds), moment(it.next_at));
         let node = it.node.map(|node| format!(" on node {node}")).unwrap_or_default();
         format!("every {every} to {}{node}, next at {next}", it.target)
     });
     let plan = plan.as_deref().unwrap_or("no schedule");
     output::line(format!("last good off-site backup: {last}; {plan}"));
-    if let Some(error) = status.schedule.as_ref().and_then(|it| it.last_error.as_ref()) {
+    if let Some(error) = error.filter(|_| !has_stopped) {
         output::line(format!("the last run failed: {error}"));
     }
     for run in &status.running {

@@ -114,7 +114,12 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
         }
         SyncLayout { top, .. } => {
             let call = format!("PUT /a/skep/user/{name}/sync-layout");
-            (call, json!({"Top": top}), "set the sync layout of")
+            let done = format!(
+                "set the sync layout of user {}\nafter a change, add the account to each desktop \
+                 again with an empty folder; nextcloudcmd needs a new token",
+                user.login
+            );
+            return target.change(&call, &json!({"Top": top}), &done);
         }
         Move { group, .. } => (put, json!({"GroupPath": group}), "moved"),
         Profile { profile, .. } => (put, json!({"Attributes": {"profile": profile}}), "updated"),

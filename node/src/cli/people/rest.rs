@@ -30,6 +30,11 @@ pub(in crate::cli) struct RestTarget {
 }
 
 impl RestTarget {
+    /// Returns a target for a command that prints its results itself.
+    pub(in crate::cli) fn of(node: TargetNode) -> Self {
+        Self { node, json: false, account: String::new(), patience: None }
+    }
+
     /// Returns a target whose calls have the rights of this user, who owns what they create.
     pub(super) fn acting_for(&self, login: &str) -> Self {
         Self { account: login.to_owned(), ..self.clone() }

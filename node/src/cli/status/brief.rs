@@ -5,9 +5,10 @@ use std::time::Duration;
 use indicatif::HumanDuration;
 use serde_json::Value;
 
-use super::check::{StatusVerdict, rows};
-use super::{StatusRow, can_fail, causes, data_folder_exception};
+use super::{StatusRow, can_fail, data_folder_exception};
 use crate::cli::output;
+use crate::status::causes;
+use crate::status::verdict::{StatusVerdict, rows};
 
 const SCREEN_COLUMNS: usize = 80;
 /// The rows that the other lines and a prompt leave of a screen of 24.

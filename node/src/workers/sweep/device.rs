@@ -39,6 +39,8 @@ pub(super) struct DeviceSweep<'a> {
     failures: BTreeMap<DatasourceId, u32>,
     is_full_pass: bool,
     deleted: u64,
+    /// The size of the unknown shards. They stay candidates, so each sweep sees them all.
+    unknown_bytes: u64,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -60,7 +62,16 @@ impl<'a> DeviceSweep<'a> {
     ) -> Self {
         let is_full_pass = candidates.needs_full_pass(super::FULL_PASS_PERIOD);
         let failures = BTreeMap::new();
-        Self { sweep, device, candidates, horizons, failures, is_full_pass, deleted: 0 }
+        Self {
+            sweep,
+            device,
+            candidates,
+            horizons,
+            failures,
+            is_full_pass,
+            deleted: 0,
+            unknown_bytes: 0,
+        }
     }
 
     /// Returns the number of shards that were deleted.
@@ -71,6 +82,8 @@ impl<'a> DeviceSweep<'a> {
         if let Err(error) = swept {
             tracing::debug!(device = %self.device, %error, "a device was not swept");
             self.candidates.request_full_pass();
+        } else {
+            self.candidates.set_unknown_bytes(self.unknown_bytes);
         }
         self.deleted
     }
@@ -119,7 +132,12 @@ impl<'a> DeviceSweep<'a> {
             let owner = shard.datasource;
             if self.horizons.get(&owner).is_some_and(|horizon| shard.began < *horizon) {
                 old.entry(owner).or_default().push(*shard);
+            } else if self.sweep.ids.is_given_up(owner) {
+                self.delete_unknown(shard).await?;
             } else {
+                if self.sweep.ids.is_lost(owner) {
+                    self.unknown_bytes += u64::from(shard.payload_length);
+                }
                 self.candidates.add(shard.instance);
             }
         }
@@ -135,6 +153,15 @@ impl<'a> DeviceSweep<'a> {
         {
             timeout(PAGE_TIME_MAX, self.candidates.store_cursor(last.instance)).await?;
         }
+        Ok(())
+    }
+
+    async fn delete_unknown(&mut self, shard: &ShardHeader) -> Result<(), SweepError> {
+        assert!(!self.horizons.contains_key(&shard.datasource), "a lost datasource has answered");
+        self.sweep.worker.admit(1).await;
+        timeout(PAGE_TIME_MAX, self.sweep.transport.delete(self.device, shard.key())).await??;
+        self.sweep.worker.done(1);
+        self.deleted += 1;
         Ok(())
     }
 

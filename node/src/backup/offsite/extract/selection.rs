@@ -67,11 +67,10 @@ pub(super) fn tops(system: &SystemView) -> Result<Vec<String>, StateError> {
 impl SelectedTree {
     /// Makes the names start at the root, which is the only entry that all parts have in common.
     pub(super) fn make_absolute(&mut self, state: &dyn ReadState) -> Result<(), StateError> {
-        while self.base != EntryId::ROOT {
-            let record = require(state, &ByIdKey { entry: self.base })?;
-            self.base = entry_id(&record.parent)?;
-            self.names.insert(0, record.name);
-        }
+        let mut names = names_of(state, self.base)?;
+        names.append(&mut self.names);
+        self.names = names;
+        self.base = EntryId::ROOT;
         Ok(())
     }
 
@@ -92,6 +91,20 @@ impl SelectedTree {
         }
         Ok(Some(found))
     }
+}
+
+/// Returns the names that lead from the root to an entry.
+pub(super) fn names_of(
+    state: &dyn ReadState,
+    mut entry: EntryId,
+) -> Result<Vec<String>, StateError> {
+    let mut names = Vec::new();
+    while entry != EntryId::ROOT {
+        let record = require(state, &ByIdKey { entry })?;
+        entry = entry_id(&record.parent)?;
+        names.insert(0, record.name);
+    }
+    Ok(names)
 }
 
 pub(super) fn entry_id(bytes: &[u8]) -> Result<EntryId, StateError> {

@@ -3,6 +3,10 @@
 //! Nodes report faults as sentences, so they are recognised by their words. Invariant: a fault is
 //! left out only while one that explains it is listed. An unknown fault is a cause of its own.
 
+use skep_api::ports::{ClusterStatus, WarningCause};
+
+use super::verdict::StatusVerdict;
+
 /// The number of similar faults that a cause spells out.
 const NAMED_MAX: usize = 3;
 /// The length beyond which a cause spells out no further fault.
@@ -62,16 +66,16 @@ const CONSEQUENCES: &[(&str, &[&str])] = &[
 ];
 
 /// One or more faults of the same kind.
-pub(super) struct FaultCause<'a> {
+pub(crate) struct FaultCause<'a> {
     /// The words that the faults have in common.
     kind: String,
     faults: Vec<&'a str>,
-    pub(super) next_step: Option<&'static str>,
+    pub(crate) next_step: Option<&'static str>,
 }
 
 impl FaultCause<'_> {
     /// Names the first faults, and counts the others.
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let fits = |count: &usize| self.faults[..*count].concat().len() <= NAMED_BYTES_MAX;
         let named = (1..=self.faults.len().min(NAMED_MAX)).rfind(fits).unwrap_or(1);
         let text = self.faults[..named].join("; ").replace(char::is_control, "?");
@@ -82,8 +86,19 @@ impl FaultCause<'_> {
     }
 }
 
+/// Returns the causes of a status's faults, followed by the warnings that are no faults.
+pub(crate) fn of_status(status: &ClusterStatus, now_seconds: u64) -> Vec<WarningCause> {
+    let verdict = StatusVerdict::of(&serde_json::json!(status), now_seconds);
+    let faults = verdict.faults();
+    let warnings = status.warnings.iter().map(String::as_str);
+    let remarks: Vec<&str> = warnings.filter(|text| !faults.contains(text)).collect();
+    let mut causes = of(&faults);
+    causes.extend(of(&remarks));
+    causes.iter().map(|cause| WarningCause::new(&cause.faults, cause.next_step)).collect()
+}
+
 /// Returns the causes in the order of their first faults, but a shortage of room last.
-pub(super) fn of<'a>(faults: &[&'a str]) -> Vec<FaultCause<'a>> {
+pub(crate) fn of<'a>(faults: &[&'a str]) -> Vec<FaultCause<'a>> {
     let is_present = |words: &&str| faults.iter().any(|fault| says(fault, words));
     let explained: Vec<&str> = CONSEQUENCES
         .iter()
@@ -118,6 +133,8 @@ fn says(fault: &str, words: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use skep_api::ports::DeviceStatus;
+
     use super::*;
 
     fn texts(faults: &[&str]) -> Vec<String> {
@@ -146,6 +163,24 @@ mod tests {
         ];
         assert_eq!(texts(&faults), [faults[1], faults[2], faults[0]]);
         assert_eq!(of(&faults)[0].next_step, None);
+    }
+
+    #[test]
+    fn a_status_has_its_causes_and_then_its_remarks() {
+        let warnings = [
+            "pool 1 keeps one copy: files are lost if a device fails",
+            "node 3 (n3) does not answer",
+            "group 0 (system) lacks a working voter, or its voters are changing",
+            "node 4 (n4) does not answer",
+        ];
+        let mut status = ClusterStatus {
+            devices: vec![DeviceStatus { state: "active".into(), ..DeviceStatus::default() }],
+            warnings: warnings.map(str::to_owned).into(),
+            ..ClusterStatus::default()
+        };
+        status.can_fail.now = Some(0);
+        let silent = WarningCause::new(&[warnings[1], warnings[3]], Some(NEXT_STEPS[0].1));
+        assert_eq!(of_status(&status, 0), [silent, WarningCause::new(&warnings[..1], None)]);
     }
 
     #[test]

@@ -1,10 +1,9 @@
-//! `skep status --check`: judges the status for scripts, with the exit codes of a Nagios plugin.
+//! Judges a status, with the exit codes of a Nagios plugin. It reads JSON, because the command
+//! line may ask a node of another release.
 
-use std::process::ExitCode;
+use serde_json::Value;
 
-use serde_json::{Value, json};
-
-use crate::cli::output;
+use crate::node::LOG_GONE;
 
 /// These thresholds are those of the critical alerts in `deploy/monitoring/alerts.yml`.
 const CERTIFICATE_SECONDS_MIN: u64 = 3 * 86_400;
@@ -28,16 +27,18 @@ const NO_FAULTS: [&str; 10] = [
 
 /// The faults of a cluster.
 #[derive(Debug)]
-pub(super) struct StatusVerdict {
-    critical: Vec<String>,
-    warnings: Vec<String>,
+pub(crate) struct StatusVerdict {
+    pub(crate) critical: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl StatusVerdict {
-    pub(super) fn of(status: &Value, now_seconds: u64) -> Self {
+    pub(crate) fn of(status: &Value, now_seconds: u64) -> Self {
         let texts = rows(status, "warnings").iter().filter_map(Value::as_str);
         let faults = texts.filter(|text| !NO_FAULTS.iter().any(|part| text.contains(*part)));
-        let mut warnings: Vec<String> = faults.map(str::to_owned).collect();
+        let (mut critical, mut warnings): (Vec<String>, Vec<String>) =
+            faults.map(str::to_owned).partition(|text| text.ends_with(LOG_GONE));
+        critical.extend(critical_faults(status, now_seconds));
         let full = rows(status, "devices").iter().filter(|device| is_nearly_full(device));
         for text in full.map(|device| format!("device {} is nearly full", device["id"])) {
             if !warnings.iter().any(|known| known.starts_with(&text)) {
@@ -47,42 +48,19 @@ impl StatusVerdict {
         if status["full_redundancy"] != true {
             warnings.push("redundancy is not full".to_owned());
         }
-        Self { critical: critical_faults(status, now_seconds), warnings }
+        Self { critical, warnings }
     }
 
     /// Returns all faults, worst first.
-    pub(super) fn faults(&self) -> Vec<&str> {
+    pub(crate) fn faults(&self) -> Vec<&str> {
         self.critical.iter().chain(&self.warnings).map(String::as_str).collect()
     }
 
-    pub(super) fn state(&self) -> (&'static str, u8) {
+    pub(crate) fn state(&self) -> (&'static str, u8) {
         match (self.critical.len(), self.warnings.len()) {
             (0, 0) => ("ok", 0),
             (0, _) => ("warning", 1),
             _ => ("critical", 2),
-        }
-    }
-
-    pub(super) fn exit_code(&self) -> ExitCode {
-        ExitCode::from(self.state().1)
-    }
-
-    pub(super) fn print_json(&self) {
-        let (state, Self { critical, warnings }) = (self.state().0, self);
-        output::line(
-            json!({"state": state, "critical": critical, "warnings": warnings}).to_string(),
-        );
-    }
-
-    /// Prints a line for each fault, worst first.
-    pub(super) fn print(&self) {
-        for (level, faults) in [("CRITICAL", &self.critical), ("WARNING", &self.warnings)] {
-            for fault in faults {
-                output::line(format!("{level}: {}", fault.replace(char::is_control, "?")));
-            }
-        }
-        if self.state().1 == 0 {
-            output::line("OK: all nodes and devices work, and redundancy is full");
         }
     }
 }
@@ -123,12 +101,14 @@ fn is_nearly_full(device: &Value) -> bool {
     device["state"] == "full" || free < total / 100 * DEVICE_FREE_PERCENT_MIN
 }
 
-pub(super) fn rows<'a>(status: &'a Value, name: &str) -> &'a [Value] {
+pub(crate) fn rows<'a>(status: &'a Value, name: &str) -> &'a [Value] {
     status[name].as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -142,6 +122,7 @@ mod tests {
         for (place, value, state) in [
             ("/warnings", json!(["pool 1 keeps one copy"]), "ok"),
             ("/warnings", json!(["something new"]), "warning"),
+            ("/warnings", json!([LOG_GONE]), "critical"),
             ("/full_redundancy", json!(false), "warning"),
             ("/devices/0/free_bytes", json!(49), "warning"),
             ("/devices", json!([{"state": "full"}, {"state": "failed"}]), "critical"),
