@@ -26,6 +26,7 @@ export async function preloadScreens(isAdmin: boolean) {
   const loads: (() => Promise<unknown>)[] = [
     ...wanted.map((name) => screens[name]),
     () => import('./sharing/AddToCellDialog.svelte'),
+    () => import('./undo/Undo.svelte'),
     () => import('./files/preview/markup'),
     () => import('./files/preview/markdown'),
   ];

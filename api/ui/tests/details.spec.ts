@@ -73,6 +73,11 @@ test('groups, protocols and settings show a node that is offline @long', async (
   await expect(rowOf(page, 'WebDAV')).toContainText('offline on n3');
   await expect(rowOf(page, 'WebSocket').getByRole('cell').nth(2)).not.toHaveText('0');
   await inspect(page, 'services');
+  await goTo(page, 'Overview');
+  const warnings = page.getByRole('list', { name: 'Warnings' });
+  await expect(warnings).toContainText(/\(n3\) does not answer.*Next step:.*skep node replace/s);
+  await expect(warnings).not.toContainText('lacks a working voter');
+  await inspect(page, 'causes');
 });
 
 test('a dead node is replaced, and then forgotten @long', async ({ page, admin, cluster }) => {

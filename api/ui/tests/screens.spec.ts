@@ -34,6 +34,7 @@ const SCREENS: Record<string, string[]> = {
   '/admin/policies': ['New rule'],
   '/admin/audit': ['Export'],
   '/admin/jobs': [],
+  '/admin/backups': [],
   '/admin/services': [],
   '/admin/settings': [],
 };

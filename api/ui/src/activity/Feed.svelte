@@ -60,7 +60,7 @@
   {#snippet children(items)}
     <ul class="people">
       {#each grouped(items) as group}
-        {const { actor, object, updated } = $derived(group[0])}
+        {const { actor, object, updated, url } = $derived(group[0])}
         {const files = $derived(new Set(group.map(({ object }) => object.id)).size)}
         <li>
           <Avatar name={actor.name || '?'} size="m" />
@@ -70,7 +70,12 @@
                   updated,
                 )}
               </summary>{/if}
-            {#each group as activity}{@render link(activity)}{/each}
+            {#if url}
+              <p class="strong anywhere">
+                {t`${nameOf(actor)} deleted or overwrote many files`}{@render when(updated)}
+              </p>
+              <a class="btn btn-s" href={url}>{t`Review and undo…`}</a>
+            {:else}{#each group as activity}{@render link(activity)}{/each}{/if}
           </svelte:element>
           {#if group.some(({ id }) => unread.has(id))}<span class="count">{t`new`}</span>{/if}
         </li>
@@ -98,7 +103,7 @@
   summary {
     cursor: pointer;
   }
-  a {
+  a:not(.btn) {
     display: block;
   }
   a:not(:first-child) {

@@ -1,9 +1,11 @@
 <script lang="ts">
   import { liveResource } from '../core/changes.svelte';
   import { toggled } from '../core/forms';
+  import { workspaceOf } from '../core/session.svelte';
   import type { Item } from '../files/item';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
+  import { undoUrl } from '../undo/address';
   import Feed from './Feed.svelte';
   import { listWatches, setWatch } from './watches';
 
@@ -32,6 +34,11 @@
         ? t`Stop watching for reads`
         : t`Watch for reads`}
     </button>
+    {#if item.isFolder && workspaceOf(item.path)?.canEdit}
+      <a class="btn btn-s" href={undoUrl({ path: item.path })}>
+        <Icon name="undo" small />{t`Undo changes…`}
+      </a>
+    {/if}
   </div>
   {#key id}<Feed context="NODE_ID" of={id} empty={t`Nothing has happened here lately.`} />{/key}
 </div>

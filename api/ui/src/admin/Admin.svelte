@@ -12,6 +12,7 @@
   import Overview from './cluster/Overview.svelte';
   import Placement from './cluster/Placement.svelte';
   import RaftGroups from './cluster/RaftGroups.svelte';
+  import Backups from './operations/Backups.svelte';
   import ClusterSettings from './operations/ClusterSettings.svelte';
   import Jobs from './operations/Jobs.svelte';
   import Services from './operations/Services.svelte';
@@ -42,6 +43,7 @@
     ],
     [t`Operations`]: [
       { id: 'jobs', label: t`Jobs`, icon: 'jobs', View: Jobs },
+      { id: 'backups', label: t`Backups`, icon: 'archive', View: Backups },
       { id: 'services', label: t`Services`, icon: 'activity', View: Services },
       { id: 'settings', label: t`Settings`, icon: 'settings', View: ClusterSettings },
     ],

@@ -12,6 +12,7 @@ export interface components {
             type: string;
             unread: boolean;
             updated: string;
+            url?: string;
         };
         activityObject: {
             items: components["schemas"]["ActivityItem"][];
@@ -159,6 +160,7 @@ export interface components {
             message: string;
         };
         ClusterOverview: {
+            causes: components["schemas"]["WarningCause"][];
             readiness: components["schemas"]["Readiness"];
             status: components["schemas"]["ClusterStatus"];
             tasks: string[];
@@ -743,6 +745,7 @@ export interface components {
             PublicBuckets?: components["schemas"]["PublicBucket"][];
             Resources: components["schemas"]["ListSharedResourcesResponseSharedResource"][];
             Total: number;
+            WorkspaceUuids?: string[] | null;
         };
         restLogMessageCollection: {
             Cursor?: string | null;
@@ -1039,6 +1042,10 @@ export interface components {
             Why?: string | null;
         };
         skepReportedShareKind: "cell" | "link";
+        skepResumableItem: {
+            Path: string;
+            Uuid: string;
+        };
         skepRights: {
             Allowed: boolean;
             Rights: string[];
@@ -1091,6 +1098,7 @@ export interface components {
             Owner: components["schemas"]["skepSharePerson"];
             Policies: components["schemas"]["serviceResourcePolicy"][];
             PoliciesContextEditable: boolean;
+            Resumable?: components["schemas"]["skepResumableItem"][];
             Revision: string;
             RootNodes: components["schemas"]["treeNode"][];
             Slug: string;
@@ -1134,6 +1142,7 @@ export interface components {
         };
         skepWorkspaceSummary: {
             CanEdit: boolean;
+            DefaultRights: string;
             Description: string;
             HasChat: boolean;
             IsCell: boolean;
@@ -1215,9 +1224,57 @@ export interface components {
             WsSlug: string;
             WsUuid: string;
         };
+        UndoAuthor: {
+            By: string;
+            Changes: number;
+            Credential: string;
+            FirstAt: string;
+            Kind: string;
+            Label: string;
+            LastAt: string;
+            Link: string;
+            Revocable: boolean;
+        };
+        UndoAuthors: {
+            Authors: components["schemas"]["UndoAuthor"][];
+            Complete: boolean;
+        };
+        UndoChange: {
+            Action: string;
+            Path: string;
+        };
+        UndoConflict: {
+            Message: string;
+            Path: string;
+            Reason: string;
+        };
+        UndoReport: {
+            Changes: components["schemas"]["UndoChange"][];
+            ConflictCount: number;
+            Conflicts: components["schemas"]["UndoConflict"][];
+            Created: number;
+            DryRun: boolean;
+            ErrorCode: string;
+            Id: string;
+            Message: string;
+            MovedBack: number;
+            NeedsConsent: boolean;
+            Progress: number;
+            Recycled: number;
+            Reverted: number;
+            Since: string;
+            Status: string;
+            Undeleted: number;
+            UndoCredential: string;
+            Until: string;
+        };
         UserSummary: {
             Folders: components["schemas"]["PersonalFolder"][];
             Roles: components["schemas"]["MergedRole"][];
+        };
+        WarningCause: {
+            next_step?: string | null;
+            warnings: string[];
         };
         WorkerStatus: {
             done: number;

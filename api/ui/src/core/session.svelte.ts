@@ -3,7 +3,7 @@
 import { t } from '../language/language';
 import { ApiError } from './errors';
 import { currentNode, leaveNode, watchOf } from './nodes.svelte';
-import { report } from './overlays.svelte';
+import { confirm, report } from './overlays.svelte';
 
 export interface Workspace {
   id: string;
@@ -14,6 +14,8 @@ export interface Workspace {
   /** True for a cell that the person owns. */
   isMine: boolean;
   isPersonal: boolean;
+  /** The rights of all colleagues: `r`, `rw` or empty. A node of an older release sends none. */
+  defaultRights?: string;
   canEdit: boolean;
   skipRecycle: boolean;
   hasChat: boolean;
@@ -44,17 +46,38 @@ class Session {
 
   signOut = () =>
     report(t`You're still signed in`, async () => {
-      const send = (origin: string) =>
-        call(origin, { Logout: true }, { authorization: `Bearer ${token}` });
       await renewToken().catch(() => leaveNode(location.origin));
       const origin = this.cannotRenew ? currentNode() : location.origin;
-      const response = await send(origin);
+      const response = await endSession(origin);
       if (!response.ok) throw await ApiError.of(response);
-      // The Back button may bring this page back as it was left.
-      document.body.style.display = 'none';
-      addEventListener('pageshow', () => location.reload());
-      location.assign(`${origin}/login`);
+      leaveFor(`${origin}/login`);
     });
+
+  /** Reopens the page on the node that answers. Another host could never end this session. */
+  moveOn = async () => {
+    const origin = currentNode();
+    const address = origin + location.pathname + location.search;
+    // All ports of a host get its cookie.
+    if (new URL(origin).hostname === location.hostname) return location.assign(address);
+    const response = await endSession(origin).catch(() => undefined);
+    if (response?.ok) return leaveFor(address);
+    const agrees = await confirm({
+      title: t`You're still signed in`,
+      text: t`Sign in on the other server, and end the old session in the list that opens.`,
+      action: t`Continue`,
+    });
+    if (agrees) location.assign(`${origin}/me/sessions`);
+  };
+}
+
+const endSession = (origin: string) =>
+  call(origin, { Logout: true }, { authorization: `Bearer ${token}` });
+
+function leaveFor(address: string) {
+  // The Back button may bring this page back as it was left.
+  document.body.style.display = 'none';
+  addEventListener('pageshow', () => location.reload());
+  location.assign(address);
 }
 
 export const session = new Session();

@@ -25,6 +25,7 @@ export async function refreshWorkspaces() {
     isCell: sent.IsCell,
     isMine: sent.IsMine,
     isPersonal: sent.IsPersonal,
+    defaultRights: sent.DefaultRights,
     canEdit: sent.CanEdit,
     skipRecycle: sent.SkipRecycle,
     hasChat: sent.HasChat,

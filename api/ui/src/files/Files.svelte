@@ -19,7 +19,10 @@
   );
 
   $effect(() => {
-    const first = session.workspaces.find(({ isCell }) => !isCell) ?? session.workspaces[0];
+    const first =
+      session.workspaces.find(({ isPersonal }) => isPersonal) ??
+      session.workspaces.find(({ isCell }) => !isCell) ??
+      session.workspaces[0];
     if (route.parts[0] === 'f' && !path && first)
       navigate(folderUrl(first.slug), { replace: true });
   });

@@ -13,6 +13,7 @@
   import { folderUrl, itemUrl, navigate, route } from '../core/router.svelte';
   import type { Workspace } from '../core/session.svelte';
   import { t } from '../language/language';
+  import AccessLine from '../sharing/AccessLine.svelte';
   import CellHeader from '../sharing/CellHeader.svelte';
   import { searchBox } from '../shell/search-box.svelte';
   import Avatar from '../ui/Avatar.svelte';
@@ -134,6 +135,7 @@
           onclick={toggleChat}
         />{/if}
     </FolderBar>
+    {#if !isBin}<AccessLine {path} {workspace} {listing} />{/if}
   {/if}
   {#if !isMissing}<Problem error={folder.error} retry={() => folder.refresh()} />{/if}
 

@@ -9,6 +9,7 @@ import { displayNameOf } from '../people/names.svelte';
 import { askToAdd } from '../sharing/adding';
 import LinkDialog from '../sharing/LinkDialog.svelte';
 import ShareDialog from '../sharing/ShareDialog.svelte';
+import { undoUrl } from '../undo/address';
 import { chooseNewVersion } from '../upload/new-version';
 import { download } from './content';
 import MoveDialog from './dialogs/MoveDialog.svelte';
@@ -159,6 +160,12 @@ function changeCommands(items: Item[], listing?: Listing): Command[] {
       icon: 'star',
       when: true,
       run: () => operations.setNote(items, 'bookmark', !areFavourites),
+    },
+    {
+      label: t`Undo changes…`,
+      icon: 'undo',
+      when: canEditOne && item.isFolder,
+      run: () => navigate(undoUrl({ path: item.path })),
     },
     {
       label: t`Lock`,

@@ -35,7 +35,13 @@
   }
 </script>
 
-<Dialog title={t`New external contact`} action={t`Create contact`} {onsubmit} {onclose}>
+<Dialog
+  title={t`New external contact`}
+  action={t`Create contact`}
+  {onsubmit}
+  values={form}
+  {onclose}
+>
   <TextField label={t`Name`} required bind:value={form.displayName} />
   <div class="two">
     <TextField label={t`Username`} required bind:value={form.login} />

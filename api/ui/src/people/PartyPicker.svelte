@@ -1,4 +1,4 @@
-<!-- A combobox that searches Contacts. -->
+<!-- A combobox that searches Contacts. Text that is left in it keeps its form from being sent. -->
 <script lang="ts">
   import { debounced } from '../core/forms';
   import { resource } from '../core/resource.svelte';
@@ -76,6 +76,10 @@
       bind:value={text}
       oninput={() => (active = 0)}
       {onkeydown}
+      {@attach (input) =>
+        input.setCustomValidity(
+          text.trim() && t`Choose somebody from the list, or clear this field.`,
+        )}
     />
   </div>
   <PartyOptions {id} {options} {active} onpick={pick} />

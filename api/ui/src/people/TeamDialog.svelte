@@ -38,6 +38,7 @@
   title={team ? t`Edit ${team.Label}` : t`New team`}
   action={team ? t`Save team` : t`Create team`}
   {onsubmit}
+  values={[name, members]}
   {onclose}
 >
   <TextField label={t`Name`} required bind:value={name} />

@@ -57,6 +57,7 @@
   title={t`Visibility of ${name}`}
   action={isEditable ? t`Save visibility` : undefined}
   {onsubmit}
+  values={rows}
   {onclose}
 >
   <table class="rules">

@@ -9,6 +9,7 @@
   import Avatar from '../ui/Avatar.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import SelectField from '../ui/SelectField.svelte';
+  import ConfirmEmailDialog from './ConfirmEmailDialog.svelte';
   import ProfileDialog from './ProfileDialog.svelte';
 
   const languages = Object.fromEntries(
@@ -29,6 +30,11 @@
           <h2>{partyOf(user).Label}</h2>
           <p class="soft">{user.Login} · {user.Attributes.email || t`no email address`}</p>
         </div>
+        {#if user.Attributes['skep:email_unconfirmed']}
+          <button class="btn" onclick={() => openDialog(ConfirmEmailDialog, { user })}>
+            {t`Confirm address`}
+          </button>
+        {/if}
         <button class="btn" onclick={() => openDialog(ProfileDialog, { user })}>
           {t`Edit profile`}
         </button>

@@ -37,6 +37,7 @@
   action={secret ? t`Done` : isS3 ? t`Create key` : t`Create token`}
   finished={!!secret}
   {onsubmit}
+  values={form}
   {onclose}
 >
   {#if secret?.accessKey}

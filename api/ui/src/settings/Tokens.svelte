@@ -1,20 +1,35 @@
 <script lang="ts">
-  import { del, query } from '../core/api';
+  import { del, get, put, query } from '../core/api';
   import { liveResource } from '../core/changes.svelte';
   import { formatDate, formatDuration, formatWhen, plural } from '../core/format';
-  import { openDialog } from '../core/overlays.svelte';
+  import { toggled } from '../core/forms';
+  import { openDialog, report } from '../core/overlays.svelte';
+  import { navigate } from '../core/router.svelte';
   import type { Schema } from '../core/schema';
+  import { session } from '../core/session.svelte';
   import { t } from '../language/language';
+  import { userPath, type User } from '../people/contacts';
   import Confirm from '../ui/Confirm.svelte';
   import Icon from '../ui/Icon.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import Table from '../ui/Table.svelte';
+  import { undoUrl } from '../undo/address';
   import TokenDialog from './TokenDialog.svelte';
 
   type Token = Schema<'TokenMessage'>;
   const tokens = liveResource((signal) =>
     query<Schema<'TokensResponse'>>('/a/auth/tokens', {}, { signal }),
   );
+
+  const MUTED = 'skep:muted_tokens';
+  const account = liveResource((signal) => get<User>(userPath(session.user.login), { signal }));
+  const muted = $derived(account.value?.Attributes[MUTED]?.split(' ') ?? []);
+
+  async function toggleMute(token: Token, all: Token[]) {
+    const ids = toggled(muted, token.Uuid).filter((id) => all.some(({ Uuid }) => Uuid === id));
+    await put(userPath(session.user.login), { Attributes: { [MUTED]: ids.join(' ') } });
+    await account.refresh();
+  }
 
   const accessOf = ({ Scopes }: Token) =>
     !Scopes.length
@@ -62,13 +77,31 @@
       empty={t`You have no tokens.`}
       menu={(token) => ({
         name: token.Label,
-        entries: [{ label: t`Revoke`, icon: 'close', danger: true, run: () => revoke(token) }],
+        entries: [
+          {
+            label: t`Undo changes…`,
+            icon: 'undo',
+            run: () =>
+              navigate(undoUrl({ by: session.user.login, credential: `token:${token.Uuid}` })),
+          },
+          {
+            label: muted.includes(token.Uuid)
+              ? t`Report mass changes`
+              : t`Don’t report mass changes`,
+            icon: 'bell',
+            run: () => report(t`Error`, () => toggleMute(token, Tokens)),
+          },
+          { label: t`Revoke`, icon: 'close', danger: true, run: () => revoke(token) },
+        ],
       })}
     >
       {#snippet cells(token)}
         <td>
           <b class="strong">{token.Label}</b>{#if token.AccessKey}<p class="small soft">
               {t`S3 key ${token.AccessKey}`}
+            </p>{/if}
+          {#if muted.includes(token.Uuid)}<p class="small soft">
+              {t`Mass changes aren’t reported.`}
             </p>{/if}
         </td><td>{accessOf(token)}</td><td>
           {formatWhen(Number(token.CreatedAt))}

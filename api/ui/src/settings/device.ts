@@ -6,7 +6,10 @@ const BROWSERS = { 'Edg/': 'Edge', Firefox: 'Firefox', Chrome: 'Chrome', Safari:
 const SYSTEMS = ['Android', 'iPhone', 'iPad', 'Windows', 'Mac', 'Linux'];
 
 /** Names the device of a session, as in "Firefox on Linux". */
-export function deviceOf({ UserAgent, Client }: Schema<'SessionMessage'>) {
+export function deviceOf({
+  UserAgent,
+  Client,
+}: Pick<Schema<'SessionMessage'>, 'UserAgent' | 'Client'>) {
   const browser = Object.entries(BROWSERS).find(([mark]) => UserAgent.includes(mark))?.[1];
   const system = SYSTEMS.find((name) => UserAgent.includes(name));
   return browser && system ? t`${browser} on ${system}` : UserAgent || Client || t`Unknown device`;

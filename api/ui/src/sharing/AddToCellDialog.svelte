@@ -13,6 +13,7 @@
   import Problem from '../ui/Problem.svelte';
   import SelectField from '../ui/SelectField.svelte';
   import { addToCell } from './adding';
+  import OtherAccess from './OtherAccess.svelte';
   import PathWarning from './PathWarning.svelte';
   import ShareDialog from './ShareDialog.svelte';
   import { sizeOf, type Cell } from './shares';
@@ -50,6 +51,7 @@
   action={t`Add to the cell`}
   disabled={!target || !added.length}
   {onsubmit}
+  values={[id, picked]}
   {onclose}
 >
   {#if !items}
@@ -68,6 +70,7 @@
       bind:value={id}
     />
   {/if}
+  {#if picked.length}<OtherAccess items={picked} except={id} />{/if}
   <Problem error={card.error} retry={() => card.refresh()} />
   {#if target}
     <PathWarning before={present} after={[...present, ...added]} />

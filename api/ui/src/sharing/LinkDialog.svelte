@@ -15,7 +15,7 @@
   } from '../core/forms';
   import { resource } from '../core/resource.svelte';
   import type { Schema } from '../core/schema';
-  import type { Item } from '../files/item';
+  import { itemOfNode, type Item } from '../files/item';
   import { t } from '../language/language';
   import Checkbox from '../ui/Checkbox.svelte';
   import Checkboxes from '../ui/Checkboxes.svelte';
@@ -27,11 +27,13 @@
   import TextField from '../ui/TextField.svelte';
   import { turnOff } from './ending';
   import LinkAddress from './LinkAddress.svelte';
+  import OtherAccess from './OtherAccess.svelte';
   import { downloadsOf, lastName, reread, type Link } from './shares';
 
   const DAY_SECONDS = 86_400;
   let { item, link: stored, onclose }: { item?: Item; link?: Link; onclose: () => void } = $props();
 
+  const items = item ? [item] : (stored?.RootNodes.map(itemOfNode) ?? []);
   const isFolder = item?.isFolder ?? stored?.RootNodes[0]?.Type === 'COLLECTION';
   const name = item?.name ?? (lastName(stored?.RootNodes[0]?.Path ?? '') || stored?.Label);
   const [canManage, canEdit] = [stored?.CanManage ?? true, stored?.CanEdit ?? true];
@@ -62,19 +64,25 @@
 
   let link = $state.raw(stored);
   let form = $state(formOf(stored));
+  let knowsShares = $state(!!stored);
   let password = $state('');
   let savedPassword = $state('');
+  /** The form of a new link, as the administrator's rules fill it. */
+  const blank = $state(formOf());
 
   const rules = resource(async (signal) => {
     const rules = await get<Schema<'skepSharingRules'>>('/a/skep/share/rules', { signal });
     const days = rules.LinkDaysDefault || rules.LinkDaysMax;
-    if (!link && days) form.expires ||= lastDayBy(inDays(days));
+    if (days) blank.expires = lastDayBy(inDays(days));
+    blank.hasPassword = !!rules.ForcePassword;
+    if (!link) form.expires ||= blank.expires;
     if (rules.ForcePassword && canEdit) requirePassword(true);
     return rules;
   });
   const isSaved = $derived(
     link && password === savedPassword && JSON.stringify(form) === JSON.stringify(formOf(link)),
   );
+  const isEdited = $derived(link ? !isSaved : JSON.stringify(form) !== JSON.stringify(blank));
   const verbs = $derived(
     Object.keys(VERBS)
       .filter((key) => form.permissions.includes(key))
@@ -110,6 +118,8 @@
     if (isSaved) return true;
     const latest = link && (await reread(link));
     const wanted = withEdits(latest?.share);
+    const sent: Record<string, unknown> = $state.snapshot(form);
+    const sentPassword = password;
     const newPassword = password === savedPassword ? '' : password;
     const body = {
       ShareLink: {
@@ -131,7 +141,12 @@
       UpdateCustomHash: wanted.address,
     };
     link = await put<Link>('/a/share/link', body, { headers: latest?.headers });
-    [form, savedPassword] = [formOf(link), password];
+    // Anything that was edited during the request is still unsaved.
+    const later = Object.entries(form).filter(
+      ([key, value]) => String(value) !== String(sent[key]),
+    );
+    form = { ...formOf(link), ...Object.fromEntries(later) };
+    savedPassword = sentPassword;
     changed();
     return false;
   }
@@ -140,9 +155,10 @@
 <Dialog
   title={t`Public link to ${name}`}
   action={isSaved ? t`Done` : link ? t`Save link` : t`Create link`}
-  disabled={!verbs.length}
+  disabled={!verbs.length || !knowsShares}
   finished={!!isSaved}
   {onsubmit}
+  values={isEdited}
   {onclose}
 >
   {#if link && !canManage}<p class="note">
@@ -150,11 +166,20 @@
         ? t`${link.Owner.Label} lets you edit this link. Only its owner sees the address.`
         : t`This link belongs to ${link.Owner.Label}. You can’t change it or see its address.`}
     </p>
+  {:else if link && !isSaved}<p class="note is-warn" role="status">
+      {t`The link still works as before. Save it to copy or send its address.`}
+    </p>
   {:else if link}{#key link.LinkUrl}<LinkAddress {link} {isFolder} />{/key}{/if}
   {#if rules.value?.NoLinks}<p class="note is-warn">
       {t`An administrator has turned off new public links.`}
     </p>{/if}
   {#each link?.BrokenRules ?? [] as rule}<p class="note is-warn">{messageOf(rule)}</p>{/each}
+  <OtherAccess
+    {items}
+    except={link?.Uuid}
+    onloaded={() => (knowsShares = true)}
+    onopen={() => isEdited || link || onclose()}
+  />
   {#if canEdit}
     <Checkboxes label={t`Anyone with the link can`} options={VERBS} bind:value={form.permissions} />
     {#if form.permissions.includes('Preview') && !form.permissions.includes('Download')}
@@ -227,6 +252,7 @@
   {/if}
   <Outcome icon="globe">
     {#if verbs.length}
+      {#if link && !isSaved}{t`After you save:`}{/if}
       <b class="strong">
         {const what = $derived(isFolder ? t`files in this folder` : t`this file`)}
         {#if form.hasPassword}{t`Anyone with the link and the password can ${formatList(verbs)} ${what}.`}{:else}{t`Anyone with the link can ${formatList(verbs)} ${what}.`}{/if}

@@ -30,7 +30,13 @@
   }
 </script>
 
-<Dialog title={t`Send the link to ${link.Label}`} action={t`Send email`} {onsubmit} {onclose}>
+<Dialog
+  title={t`Send the link to ${link.Label}`}
+  action={t`Send email`}
+  {onsubmit}
+  values={[addresses, message]}
+  {onclose}
+>
   <TextField
     label={t`To`}
     type="email"

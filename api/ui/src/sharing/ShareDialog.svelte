@@ -26,6 +26,7 @@
   import Problem from '../ui/Problem.svelte';
   import TextField from '../ui/TextField.svelte';
   import MemberAccess from './MemberAccess.svelte';
+  import OtherAccess from './OtherAccess.svelte';
   import PathWarning from './PathWarning.svelte';
   import { grantOf, membersOf, reread, type Cell, type Member } from './shares';
 
@@ -55,6 +56,7 @@
   let members = $state<Member[]>(
     invited ? [{ ...invited, canEdit: true }] : structuredClone(storedMembers),
   );
+  let knowsShares = $state(!items.length);
   let isChoosing = $state(false);
   let folder = $state('');
 
@@ -149,8 +151,9 @@
 <Dialog
   title={cell?.Label ?? t`New cell`}
   action={!cell ? t`Create cell` : canEdit ? t`Save cell` : undefined}
-  disabled={!!cell && roots !== firstRoots && !roots.length}
+  disabled={cell ? roots !== firstRoots && !roots.length : !knowsShares && roots.length > 0}
   onsubmit={cell ? update : create}
+  values={withMembers}
   {onclose}
 >
   {#if canEdit}<TextField label={t`Name`} required bind:value={name} />{/if}
@@ -182,6 +185,11 @@
       {#if cell}<PathWarning before={firstRoots} after={roots} />{/if}
     </div>
   {/if}
+  {#if roots.length}<OtherAccess
+      items={roots}
+      except={cell?.Uuid}
+      onloaded={() => (knowsShares = true)}
+    />{/if}
   <div class="field">
     <span class="label">{t`Members`}</span>
     {#if canInvite}<PartyPicker
@@ -243,12 +251,13 @@
           body.CreateEmptyRoot
             ? t`a new folder in your personal files`
             : plural(preview.value.Items, 'item')
-        }.`}
+        } through this cell.`}
       </b>
       {#if expires}{t`It expires on ${formatDate(body.Room.AccessEnd)}.`}{/if}
       {#if editors.length}{t`${formatList(editors)} can edit.`}{/if}
       {#if managers.length}{t`${formatList(managers.map(({ Label }) => Label))} can invite and remove members.`}{/if}
-      {#if roots.length}{t`The files stay where they are.`}{/if}
+      {#if roots.length}{t`The files stay where they are.`}
+        {t`Everyone keeps their existing access.`}{/if}
     </Outcome>
   {/if}
 </Dialog>

@@ -7,12 +7,17 @@
   import IconButton from '../ui/IconButton.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import Pager from '../ui/Pager.svelte';
+  import { isAbove } from './access';
   import { commandsOf, openShare } from './commands';
   import PublicBucketRow from './PublicBucketRow.svelte';
+  import { resume } from './resuming';
   import { isLink, listShares, summaryOf } from './shares';
 
   const PAGE_SIZE = 50;
-  let { filter, empty }: { filter: object; empty: string } = $props();
+  let {
+    filter,
+    empty,
+  }: { filter: Record<string, unknown> & { NodeUuid?: string }; empty: string } = $props();
 
   let offset = $state(0);
   const found = liveResource((signal) =>
@@ -33,6 +38,9 @@
           />
           <button class="row-link grow anywhere" onclick={() => openShare(share)}>
             <bdi>{share.Label}</bdi>
+            {#if filter.NodeUuid && isAbove(share, [filter.NodeUuid])}<span class="detail">
+                {t`Through a folder above`}
+              </span>{/if}
             <span class="detail">
               {summaryOf(share)}{share.Owner.Uuid === session.user.id
                 ? ''
@@ -40,6 +48,13 @@
             </span>
           </button>
           {#if isLink(share) && share.Ended}<span class="chip chip-flat">{t`expired`}</span>{/if}
+          {#if share.Resumable?.length}<button
+              class="btn btn-s"
+              aria-label={t`Resume ${share.Label}`}
+              onclick={() => resume(share)}
+            >
+              {t`Resume`}
+            </button>{/if}
           {#if commands.length}<IconButton
               icon="more"
               label={t`Actions for ${share.Label}`}

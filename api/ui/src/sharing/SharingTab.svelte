@@ -1,9 +1,11 @@
 <script lang="ts">
+  import { liveResource } from '../core/changes.svelte';
   import { openDialog } from '../core/overlays.svelte';
   import { session } from '../core/session.svelte';
   import type { Item } from '../files/item';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
+  import { accessTo, describeAccess } from './access';
   import { askToAdd } from './adding';
   import LinkDialog from './LinkDialog.svelte';
   import ShareDialog from './ShareDialog.svelte';
@@ -11,14 +13,18 @@
 
   let { item }: { item: Item } = $props();
   const id = $derived(item.id);
+  const path = $derived(item.path);
+  const found = liveResource(async (signal) => ({
+    id,
+    ...(await accessTo([{ id, path }], signal)),
+  }));
   const cell = $derived(
     session.workspaces.find(({ slug, isCell }) => isCell && slug === item.path.split('/')[0]),
   );
 </script>
 
 <div class="section">
-  {#if cell}<p class="small soft">{t`The members of ${cell.label} have access to this item.`}</p>
-  {/if}
+  <p class="small anywhere">{found.value?.id === id ? describeAccess(found.value) : '…'}</p>
   {#if !cell || cell.isMine}
     <div class="line wrap">
       <button class="btn btn-s" onclick={() => openDialog(ShareDialog, { items: [item] })}>
@@ -33,7 +39,8 @@
     </div>
   {/if}
   {#key id}<ShareList
-      filter={{ NodeUuid: id }}
-      empty={t`You can see no cell or public link for this item.`}
+      filter={{ NodeUuid: id, WithAbove: true }}
+      empty={t`You can see no cell or public link for this item or a folder above it.`}
     />{/key}
+  <p class="tiny soft">{t`Shares and rules that you can’t see may also apply.`}</p>
 </div>

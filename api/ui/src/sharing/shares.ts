@@ -17,13 +17,19 @@ export const lastName = (path: string) => path.split('/').findLast(Boolean) ?? '
 
 /** Reads one page. The server ends an answer early if its cells are very large. */
 export async function listShares(
-  filter: { Offset?: number; Limit: number; ShareType?: string },
+  filter: {
+    Offset?: number;
+    Limit: number;
+    ShareType?: string;
+    NodeUuid?: string;
+    WithAbove?: boolean;
+  },
   signal: AbortSignal,
 ) {
   const { Offset = 0, Limit } = filter;
   const shares: (Cell | Link)[] = [];
   for (;;) {
-    const { Resources, Total, PublicBuckets } = await query<
+    const { Resources, Total, PublicBuckets, WorkspaceUuids } = await query<
       Schema<'restListSharedResourcesResponse'>
     >(
       '/a/share/resources',
@@ -32,7 +38,12 @@ export async function listShares(
     );
     shares.push(...Resources.flatMap<Cell | Link>((row) => row.Link ?? row.Cells ?? []));
     if (Resources.length === 0 || shares.length >= Math.min(Limit, Total - Offset))
-      return { shares, total: Total, buckets: Offset ? [] : (PublicBuckets ?? []) };
+      return {
+        shares,
+        total: Total,
+        buckets: Offset ? [] : (PublicBuckets ?? []),
+        workspaceIds: WorkspaceUuids,
+      };
   }
 }
 
@@ -65,7 +76,8 @@ export function summaryOf(share: Cell | Link) {
         downloadsOf(share),
       ]
     : [share.Description, sizeOf(share)];
-  return [...parts, expiry].filter(Boolean).join(' · ');
+  const ended = share.Resumable?.length && t`its item was replaced`;
+  return [ended, ...parts, expiry].filter(Boolean).join(' · ');
 }
 
 export const downloadsOf = ({ CurrentDownloads: used, MaxDownloads: most }: Link) =>

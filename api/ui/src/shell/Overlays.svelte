@@ -2,7 +2,6 @@
   import { connection } from '../core/nodes.svelte';
   import { overlays, report } from '../core/overlays.svelte';
   import { release } from '../core/release.svelte';
-  import { route } from '../core/router.svelte';
   import { session } from '../core/session.svelte';
   import { t } from '../language/language';
   import Menu from '../ui/Menu.svelte';
@@ -30,9 +29,7 @@
   {:else if session.cannotRenew && connection.origin !== location.origin}
     <p class="toast">
       {t`The server where you signed in is offline.`}
-      <a class="btn" href={connection.origin + route.path + route.search}>
-        {t`Continue on another`}
-      </a>
+      <button class="btn" onclick={session.moveOn}>{t`Continue on another`}</button>
     </p>
   {:else if release.isOutdated}
     <p class="toast">

@@ -11,7 +11,7 @@
   let { workspace, children }: { workspace?: Workspace; children: Snippet } = $props();
 
   const root = resource(async (signal) => workspace && stat(workspace.slug, signal));
-  const used = $derived(root.value?.size ?? 0);
+  const used = $derived(Number(root.value?.notes?.ws_quota_usage ?? root.value?.size ?? 0));
   const quota = $derived(
     Math.min(
       Number(root.value?.notes?.ws_quota) || Infinity,

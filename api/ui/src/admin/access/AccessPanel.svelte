@@ -8,11 +8,15 @@
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import Loaded from '../../ui/Loaded.svelte';
+  import Problem from '../../ui/Problem.svelte';
   import SidePanel from '../../ui/SidePanel.svelte';
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import ItemPath from '../ItemPath.svelte';
   import { listGrantPolicies } from '../policies/rules';
+  import { listClosedPaths } from './closed-paths';
+  import ClosedPaths from './ClosedPaths.svelte';
+  import ClosePath from './ClosePath.svelte';
   import GrantDialog from './GrantDialog.svelte';
   import { ACCESS, settingsOf, type Workspace } from './workspaces';
 
@@ -47,6 +51,7 @@
   });
 
   const policies = liveResource(listGrantPolicies);
+  const closed = liveResource((signal) => listClosedPaths(workspace, signal));
 
   function accessOf(rows: Row[]) {
     const { read, write, deny, policy } = Object.fromEntries(
@@ -105,6 +110,11 @@
                   </span>
                 {/each}
               {/if}
+              {#if row.Action.Name === 'deny' && closed.value}<ClosePath
+                  {workspace}
+                  block={row}
+                  closed={closed.value}
+                />{/if}
             </span>
             <IconButton
               icon="close"
@@ -117,6 +127,8 @@
       </ul>
     {/snippet}
   </Loaded>
+  <Problem error={closed.error} retry={closed.refresh} />
+  {#if closed.value?.length}<ClosedPaths closed={closed.value} />{/if}
   <p class="small faint">
     {t`A person’s own entry overrides their roles, and roles override groups. A block overrides everything.`}
   </p>

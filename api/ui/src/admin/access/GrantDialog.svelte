@@ -11,6 +11,7 @@
   import SelectField from '../../ui/SelectField.svelte';
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
+  import FileWarning from '../FileWarning.svelte';
   import { listGrantPolicies } from '../policies/rules';
   import { ACCESS, type Workspace } from './workspaces';
 
@@ -63,6 +64,7 @@
   action={t`Save access`}
   disabled={!party || folder.loading || !!folder.error || (isBlock && !path)}
   {calls}
+  values={[party, access, policy, path]}
   {onclose}
 >
   <PartyPicker
@@ -81,6 +83,7 @@
     hint={folder.error ? messageOf(folder.error) : pathHint}
     bind:value={path}
   />
+  {#if path && (access !== 'rw' || policy)}<FileWarning {path} />{/if}
   {#if canLimit}<SelectField
       label={t`Limit by a policy`}
       hint={t`It limits all their entries in this workspace, but not access through other groups or roles.`}

@@ -86,6 +86,7 @@
   disabled={!count}
   {calls}
   {check}
+  values={calls}
   {onclose}
 >
   <div class="two">

@@ -1,15 +1,14 @@
 <script lang="ts">
-  import { messageOf } from '../../core/api';
   import { formatTime, plural } from '../../core/format';
   import { isTyping, openDialog } from '../../core/overlays.svelte';
   import { currentNode, watchOf } from '../../core/nodes.svelte';
   import { t } from '../../language/language';
-  import { fromServer } from '../../language/server';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import DatasourceTable from '../storage/DatasourceTable.svelte';
   import AddNodeDialog from './AddNodeDialog.svelte';
+  import Causes from './Causes.svelte';
   import { useCluster } from './cluster';
   import ClusterPicture from './ClusterPicture.svelte';
   import DeviceTable from './DeviceTable.svelte';
@@ -101,21 +100,7 @@
         </span>
       </div>
       <Figures {overview} />
-      {#if status.warnings.length}
-        <ul class="plain" aria-label={t`Warnings`}>
-          {#each status.warnings as warning}
-            <li class="line small">
-              <Icon name="warn" small class="is-warn" /><span dir="auto">
-                {#each messageOf(fromServer('cluster', warning)).split('`') as part, index}<span
-                    class={{ mono: index % 2 }}
-                  >
-                    {part}
-                  </span>{/each}
-              </span>
-            </li>
-          {/each}
-        </ul>
-      {/if}
+      <Causes {overview} />
       <section class="section">
         <h2>{t`Datasources`}</h2>
         <DatasourceTable {status} />

@@ -2,12 +2,14 @@
 
 import { formatList, plural } from '../../core/format';
 import { t } from '../../language/language';
-import { isLeaving, nameOf, offlineSince, stateOf, type Overview } from './cluster';
+import { causesOf, isLeaving, nameOf, offlineSince, stateOf, type Overview } from './cluster';
 
-export function headlineOf({ status, time }: Overview): {
+export function headlineOf(overview: Overview): {
   tone: 'good' | 'warn' | 'bad';
   title: string;
 } {
+  const { status, time } = overview;
+  const causes = causesOf(overview);
   const offline = status.nodes.filter((node) => !node.alive);
   const troubled = status.devices.filter(
     (device) => device.state !== 'active' && !isLeaving(device),
@@ -41,10 +43,10 @@ export function headlineOf({ status, time }: Overview): {
   if (status.datasources.some(({ available }) => !available))
     return { tone: 'bad', title: t`A datasource doesn’t respond.` };
   if (status.repair_queue) return { tone: 'warn', title: t`The cluster is repairing itself.` };
-  if (status.warnings.length)
+  if (causes.length)
     return {
       tone: 'warn',
-      title: t`The cluster has ${plural(status.warnings.length, 'warning')}.`,
+      title: t`The cluster has ${plural(causes.length, 'warning')}.`,
     };
   if (status.progress) return { tone: 'good', title: t`The cluster is rebalancing.` };
   return { tone: 'good', title: t`The cluster is healthy.` };

@@ -64,6 +64,7 @@
   confirmation={user.Login}
   calls={[call]}
   {onsubmit}
+  values={[heir, keepsLinks, leavesFiles]}
   {onclose}
 >
   {#if homes.value?.length}<p>

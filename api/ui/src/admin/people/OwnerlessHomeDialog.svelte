@@ -30,6 +30,7 @@
   {calls}
   command={skep('user', 'hand-over', id, '--heir', heir?.Login ?? 'LOGIN')}
   {onsubmit}
+  values={[heir]}
   {onclose}
 >
   <HeirField leaverId={id} bind:heir />

@@ -15,6 +15,7 @@
   import Pager from '../../ui/Pager.svelte';
   import Screen from '../../ui/Screen.svelte';
   import Table from '../../ui/Table.svelte';
+  import { undoUrl } from '../../undo/address';
   import { skep } from '../calls';
   import { asking, editing } from '../menu';
   import { listConnectors } from '../sign-in/connectors';
@@ -56,6 +57,7 @@
       entries: [
         editing(() => openDialog(PersonDialog, { user })),
         { label: t`Access and sessions`, icon: 'eye', run: () => (chosenId = user.Uuid) },
+        { label: t`Undo changes…`, icon: 'undo', run: () => navigate(undoUrl({ by: user.Login })) },
         {
           label: t`Show in the audit log`,
           icon: 'audit',

@@ -78,6 +78,7 @@
   action={user ? t`Save account` : t`Create account`}
   {calls}
   {check}
+  values={calls}
   {onclose}
 >
   <div class="two">

@@ -29,6 +29,7 @@
   action={role ? t`Save role` : t`Create role`}
   calls={[['PUT', `/a/role/${id}`, form]]}
   {check}
+  values={form}
   {onclose}
 >
   <TextField label={t`Name`} required bind:value={form.Label} />

@@ -10,13 +10,15 @@ export interface Words {
 
 const IGNORE_CASE = '(?i)';
 
+export const escaped = (word: string) => word.replace(/[\\^$.|?*+()[\]{}]/g, '\\$&');
+
 export function patternOf({ mode, text, matchesCase }: Words) {
   const words = text
     .normalize()
     .split(',')
     .map((word) => word.trim())
     .filter(Boolean);
-  const any = words.map((word) => word.replace(/[\\^$.|?*+()[\]{}]/g, '\\$&')).join('|');
+  const any = words.map(escaped).join('|');
   const body = mode === 'expression' ? text : any && mode === 'whole' ? `^(${any})$` : any;
   // The flag alone would match everything, whereas the server refuses an empty pattern.
   return body && !matchesCase ? IGNORE_CASE + body : body;

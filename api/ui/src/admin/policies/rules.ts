@@ -28,7 +28,7 @@ export const KINDS = [
 /** The subject of rules that apply only where somebody's access names their policy. */
 export const ON_GRANTS = 'policy:<.+>';
 
-const listGroups = async (signal?: AbortSignal) =>
+export const listGroups = async (signal?: AbortSignal) =>
   (await query<Schema<'idmListPolicyGroupsResponse'>>('/a/policy', {}, { signal })).PolicyGroups;
 
 /** Throws if a group's rules have changed, because a group is stored as a whole. */

@@ -62,6 +62,7 @@
   title={connector ? labelOf(connector) : t`New connector`}
   action={t`Save connector`}
   calls={[['PUT', connectorPath(name), draft]]}
+  values={draft}
   {onclose}
 >
   <div class="two">

@@ -3,6 +3,7 @@
   import { t } from '../../language/language';
   import Dialog from '../../ui/Dialog.svelte';
   import Outcome from '../../ui/Outcome.svelte';
+  import { undoUrl } from '../../undo/address';
   import { describe, type Item } from '../item';
   import { SECOND, stampOf } from './history.svelte';
   import { restorePast } from './restore';
@@ -52,4 +53,18 @@
       {/if}
     {/if}
   </Outcome>
+  {#if items.length === 1 && items[0].isFolder}
+    <div class="line">
+      <a
+        class="btn btn-s"
+        href={undoUrl({
+          path: items[0].path,
+          since: new Date(stampOf(items[0].at!) / 1000).toISOString(),
+        })}
+        onclick={onclose}
+      >
+        {t`Undo only one person’s changes…`}
+      </a>
+    </div>
+  {/if}
 </Dialog>

@@ -1,0 +1,100 @@
+<!-- Shows the counts, conflicts and first changes of a preview or an undo, around its buttons. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { formatNumber, plural } from '../core/format';
+  import { itemUrl } from '../core/router.svelte';
+  import { labelOf, locationOf } from '../files/item';
+  import { t } from '../language/language';
+  import { refusalText } from '../language/server';
+  import Icon from '../ui/Icon.svelte';
+  import type { UndoReport } from './jobs';
+
+  let { report, isStale, children }: { report: UndoReport; isStale?: boolean; children: Snippet } =
+    $props();
+
+  const REASONS: Record<string, string> = {
+    ChangedLater: t`It was changed again later.`,
+    NameTaken: t`Another item now has its name.`,
+    FolderGone: t`Its folder can’t come back.`,
+    MovedBetweenWorkspaces: t`It went to another workspace. Move it back yourself.`,
+    HoldsOthersWork: t`It may hold other people’s work.`,
+    ContentGone: t`Its content is no longer kept.`,
+    TooLarge: t`It is too large to check.`,
+  };
+  const actions: Record<string, { icon: string; label: string; count: number }> = $derived({
+    Undelete: { icon: 'undo', label: t`Brought back`, count: report.Undeleted },
+    Revert: { icon: 'versions', label: t`Earlier content`, count: report.Reverted },
+    MoveBack: { icon: 'move', label: t`Moved back`, count: report.MovedBack },
+    Recycle: { icon: 'bin', label: t`To the recycle bin`, count: report.Recycled },
+  });
+  const unlisted = $derived(report.ConflictCount - report.Conflicts.length);
+</script>
+
+<dl class={{ stale: isStale }}>
+  {#each Object.values(actions) as { icon, label, count } (icon)}
+    <div class={{ some: count > 0 && !isStale }}>
+      <dt class="line small"><Icon name={icon} small />{label}</dt>
+      <dd class="strong">{formatNumber(count)}</dd>
+    </div>
+  {/each}
+</dl>
+{@render children()}
+{#if report.ConflictCount && !isStale}
+  <h2>{t`Left unchanged: ${plural(report.ConflictCount, 'item')}`}</h2>
+  <ul class="people" aria-label={t`Conflicts`}>
+    {#each report.Conflicts as { Path, Reason, Message }, index (index)}
+      <li>
+        <Icon name="warn" class="is-warn" />
+        <a class="grow anywhere" href={itemUrl(Path)}>
+          <bdi>{labelOf(Path)}</bdi>
+          <span class="detail">
+            {locationOf(Path)} · {REASONS[Reason] ?? refusalText('', Message)}
+          </span>
+        </a>
+      </li>
+    {/each}
+    {#if unlisted > 0}<li class="soft">{t`Not listed: ${plural(unlisted, 'item')}`}</li>{/if}
+  </ul>
+{/if}
+{#if report.Changes.length && !isStale}
+  <h2>{t`The first changes`}</h2>
+  <ul class="people">
+    {#each report.Changes as { Path, Action }, index (index)}
+      <li>
+        <Icon name={actions[Action].icon} />
+        <span class="grow anywhere">
+          <bdi>{labelOf(Path)}</bdi>
+          <span class="detail">{locationOf(Path)} · {actions[Action].label}</span>
+        </span>
+      </li>
+    {/each}
+  </ul>
+{/if}
+
+<style>
+  dl {
+    display: grid;
+    grid-template-columns: repeat(auto-fit, minmax(140px, 1fr));
+    gap: var(--s2);
+  }
+  dl > div {
+    display: grid;
+    align-content: space-between;
+    padding: var(--s3);
+    border-radius: var(--radius-3);
+    background: var(--well);
+  }
+  dl > .some {
+    background: var(--accent-soft);
+  }
+  dd {
+    font-size: var(--size-6);
+    font-variant-numeric: tabular-nums;
+  }
+  li {
+    padding-block: var(--s1);
+  }
+  a:hover {
+    color: var(--accent-text);
+  }
+</style>
