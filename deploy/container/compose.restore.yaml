@@ -1,9 +1,10 @@
 # Add this file to compose.yaml to restore an off-site backup onto empty volumes.
 # For a target in a folder, set SKEP_RESTORE_FOLDER to it, and SKEP_RESTORE_FROM to /mnt/backup.
-# User 10001 must be able to read that folder and the sheet. This needs Compose 2.24.4 or later.
+# User 10001 must be able to read that folder and the sheet.
 services:
   n1:
-    secrets: !override [sheet]
+    configs: !reset []
+    secrets: [sheet]
     environment:
       SKEP_RESTORE_FROM: ${SKEP_RESTORE_FROM:?name the backup target}
       SKEP_RESTORE_FLAGS:

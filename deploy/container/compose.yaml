@@ -8,16 +8,17 @@ x-node: &node
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 60s
+  # This group can write to new volumes, whichever `user` you choose.
+  group_add: ["0"]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   healthcheck:
-    test: [CMD, curl, --fail, --silent, "http://127.0.0.1:7000/readyz"]
+    test: [CMD, skep, node, ready]
     interval: 5s
     start_period: 60s
 
 x-cluster: &cluster
   SKEP_FOUNDER: n1
-  SKEP_SEEDS: http://n1:7000 http://n2:7000 http://n3:7000
   SKEP_JOIN_SEEDS: n1:7100,n2:7100,n3:7100
   SKEP_RPC_JOIN_SECRET_FILE: /var/lib/skep-join/secret
   SKEP_MAKE_JOIN_SECRET: "1"
@@ -30,10 +31,10 @@ services:
     build:
       context: ../..
       dockerfile: deploy/container/Containerfile
-    secrets: [admin-password]
+    configs: [{ source: admin-password, target: /etc/skep/admin-password }]
     environment:
       <<: *cluster
-      SKEP_ADMIN_PASSWORD_FILE: /run/secrets/admin-password
+      SKEP_ADMIN_PASSWORD_FILE: /etc/skep/admin-password
       SKEP_NODE_NAME: n1
       SKEP_API_ADVERTISE: 127.0.0.1:7000
       SKEP_RPC_ADVERTISE: n1:7100
@@ -70,9 +71,10 @@ services:
       - n3-key:/var/lib/skep-key
       - join:/var/lib/skep-join
 
-secrets:
+# Only creating the cluster needs the password. As a secret, Compose would ask for it every time.
+configs:
   admin-password:
-    environment: SKEP_ADMIN_PASSWORD
+    content: "${SKEP_ADMIN_PASSWORD:-}\n"
 
 volumes:
   join:

@@ -33,9 +33,10 @@ kubectl label namespace files pod-security.kubernetes.io/enforce=restricted
 
 echo "the pods meet the restricted standard"
 helm install skep "$deploy/helm/skep" --values "$deploy/helm/skep/recommended.yaml" \
-    --set minReadySeconds=0
+    --set minReadySeconds=0,backupClaim=backups
 for number in 0 1 2; do mark_ready skep-$number; done
 prints TMPDIR pod skep-0
+prints /var/backups/skep pod skep-0
 secret=$(kubectl get secret skep-join --output 'jsonpath={.data.secret}')
 
 echo "a disk is added as the guide says, with one pod down at a time"

@@ -31,6 +31,9 @@ restore:
   # Further flags of `skep restore-cluster`, such as --backup ID.
   flags: ""
 
+# The user and groups of the pods. `auto` leaves one to the platform, as OpenShift requires.
+ids: { runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001 }
+
 # Keeps the nodes on different machines. Without that, one machine can hold all shards of a file.
 onePerMachine: true
 

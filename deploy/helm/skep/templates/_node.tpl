@@ -49,7 +49,6 @@ envFrom: [{ secretRef: { name: {{ quote . }} } }]
   "TMPDIR" "/tmp"
   "SKEP_API_ADVERTISE" (printf "$(SKEP_NODE_NAME).%s:7000" $domain)
   "SKEP_RPC_ADVERTISE" (printf "$(SKEP_NODE_NAME).%s:7100" $domain)
-  "SKEP_SEEDS" (printf "http://%s:7000" $domain)
   "SKEP_JOIN_SEEDS" (printf "%s:7100" $domain)
   "SKEP_RPC_JOIN_SECRET_FILE" "/run/secrets/join/secret" -}}
 {{- if or .Values.separateMetrics (.Values.podMonitor).enabled -}}

@@ -18,7 +18,6 @@ spec:
     metadata:
       labels: {{- include "skep.labels" . | nindent 8 }}
     spec:
-      # Service links would add SKEP_… variables, which a node reads as settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ add 60 .Values.stopPauseSeconds .Values.stopWaitSeconds }}
@@ -35,9 +34,12 @@ spec:
       {{- end }}
       securityContext:
         runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
+        {{- range $field := list "runAsUser" "runAsGroup" "fsGroup" }}
+        {{- $id := dig $field 10001 ($.Values.ids | default dict) }}
+        {{- if ne (toString $id) "auto" }}
+        {{ $field }}: {{ int64 $id }}
+        {{- end }}
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       topologySpreadConstraints:
@@ -91,7 +93,7 @@ spec:
             {{- end }}
           # There is no liveness probe: a node that cannot continue exits by itself.
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            exec: { command: [skep, node, ready] }
             periodSeconds: 5
             timeoutSeconds: 4
           lifecycle:

@@ -36,11 +36,22 @@ const LONG_TOOLS: [DeploymentTool; 3] = [
     DeploymentTool { probe: "kubectl version --client", debian: None, conda: "kubernetes-client" },
 ];
 
+/// Each program that boots the package or runs the image in a long test, and its Debian package.
+const LONG_PACKAGES: [(&str, &str); 9] = [
+    ("debootstrap", "debootstrap"),
+    ("systemd-nspawn", "systemd-container"),
+    ("runc", "runc"),
+    ("podman", "podman"),
+    ("/usr/lib/podman/netavark", "netavark"),
+    ("/usr/lib/podman/aardvark-dns", "aardvark-dns"),
+    ("iptables", "iptables"),
+    ("jq", "jq"),
+    ("oathtool", "oathtool"),
+];
+
 /// Installs the tools that are missing. A failed installation is only a warning.
 pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
-    for (program, package) in
-        [("debootstrap", "debootstrap"), ("systemd-nspawn", "systemd-container")]
-    {
+    for (program, package) in LONG_PACKAGES {
         if options.long
             && packages::on_path(program).is_none()
             && let Err(fault) = packages::install_if_recent(package, 1)
