@@ -281,6 +281,44 @@ def outside_the_office(desktop, resource):
         ADMIN.call("DELETE", "/a/policy/office")
 
 
+def living_relatives(desktop, skep):
+    """A denied folder and its heir show one `oc:id`, and each in turn is renamed or deleted."""
+    user, top = desktop.user, f"common-files/{desktop.user.login}"
+    user.put(f"{top}/hr/pay.txt", b"first")
+    original = user.stat(f"{top}/hr")["Uuid"]
+    denial = {"RoleID": new_user().id, "NodeID": original, "Action": {"Name": "deny", "Value": "1"}}
+    ADMIN.call("PUT", "/a/acl", denial)
+    desktop.sync(succeeds=None)
+
+    def rename(source, target):
+        user.send("MOVE", f"/dav/{top}/{source}", Destination=f"/dav/{top}/{target}")
+
+    def make_heir():
+        rename("hr", "people")
+        user.send("MKCOL", f"/dav/{top}/hr")
+        user.put(f"{top}/hr/pay.txt", b"saved by a mount")
+        assert user.stat(f"{top}/hr")["Uuid"][:24] == original[:24]
+
+    changes = [
+        (["hr"], make_heir),
+        (["hr", "people"], lambda: rename("hr", "heir")),
+        (["heir", "people"], lambda: rename("people", "staff")),
+        (["heir", "staff"], lambda: desktop.move(f"{top}/heir", f"{top}/mine")),
+        (["staff"], lambda: user.send("DELETE", f"/dav/{top}/mine")),
+    ]
+    for number, (folders, change) in enumerate(changes):
+        names = itertools.product(folders, ["pay.txt", f"{number}.txt"])
+        unsent = {f"{top}/{a}/{b}": f"{number} in {a}/{b}".encode() for a, b in names}
+        for path, content in unsent.items():
+            desktop.write(path, content)
+        change()
+        desktop.keeps(*unsent.values())
+        for path, content in files(desktop.folder / top).items():
+            if "conflicted copy" not in path:
+                assert user.send("GET", f"/dav/{top}/{path}") == content, path
+    assert user.stat(f"{top}/staff")["Uuid"] == original
+
+
 def arrives(desktop, path, content):
     desktop.sync(succeeds=None)
     assert desktop.user.send("GET", f"/dav/{real(desktop, path)}") == content, path
@@ -298,7 +336,7 @@ def unsent_work(program, binary, config):
     failures = []
     for case in [
         *(new_at_the_top, read_only_cell, frozen, closed_workspace, closed_folder, ended_cell),
-        *(moved_on_the_server, moved_out_of_a_cell, own_cell),
+        *(moved_on_the_server, moved_out_of_a_cell, own_cell, living_relatives),
         *(new_beside_the_workspaces, switched_while_connected, workspace_with_a_taken_name),
     ]:
         desktop = Desktop(case.__name__, program, new_user(), NODES[0])
@@ -308,6 +346,10 @@ def unsent_work(program, binary, config):
         except AssertionError as failure:
             failures.append(f"{case.__name__}: {failure}")
     assert not failures, "\n".join(failures)
+
+
+def relatives(program):
+    living_relatives(Desktop("one", program, new_user(), NODES[0]), None)
 
 
 def idle(*counts):
@@ -349,4 +391,4 @@ def across_upgrade(program, folder, stage):
         desktop.write(f"{top}/work/{name}", b"edited" * (int(stage) + 1))
 
 
-main(converge, unsent_work, idle, across_upgrade)
+main(converge, unsent_work, relatives, idle, across_upgrade)

@@ -14,6 +14,18 @@ const SIGNED: &str = "host;x-amz-content-sha256;x-amz-date";
 impl Client {
     /// Builds a request for `bucket/key`. The query must be sorted and escaped.
     pub fn s3(&self, token: &str, method: Method, path: &str, query: &str) -> RequestBuilder {
+        self.s3_with_secret(token, SECRET, method, path, query)
+    }
+
+    /// Like [`Client::s3`], for an access key that has a secret of its own.
+    pub fn s3_with_secret(
+        &self,
+        token: &str,
+        secret: &str,
+        method: Method,
+        path: &str,
+        query: &str,
+    ) -> RequestBuilder {
         let format = format_description!("[year][month][day]T[hour][minute][second]Z");
         let now = OffsetDateTime::now_utc().format(format).expect("the format fits a time");
         let host = self.base().trim_start_matches("http://");
@@ -22,7 +34,7 @@ impl Client {
         let hashed = hex(digest::digest(&digest::SHA256, canonical.as_bytes()).as_ref());
         let scope = format!("{}/any/s3/aws4_request", &now[..8]);
         let text = format!("AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashed}");
-        let mut signature = format!("AWS4{SECRET}").into_bytes();
+        let mut signature = format!("AWS4{secret}").into_bytes();
         for part in scope.split('/').chain([text.as_str()]) {
             let key = hmac::Key::new(hmac::HMAC_SHA256, &signature);
             signature = hmac::sign(&key, part.as_bytes()).as_ref().to_vec();

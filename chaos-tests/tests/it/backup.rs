@@ -3,6 +3,7 @@
 
 mod lost_data_folder;
 mod spread;
+mod unknown_shards;
 
 use std::fs;
 use std::time::Duration;

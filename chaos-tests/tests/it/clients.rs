@@ -47,6 +47,15 @@ async fn newer_desktops_keep_their_unsent_work() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_desktop_keeps_unsent_work_in_a_folder_and_its_heir() {
+    if is_short_run("clients::a_desktop_keeps_unsent_work_in_a_folder_and_its_heir") {
+        return;
+    }
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    scenario(&cluster, "desktops.py relatives nextcloudcmd", "command -v nextcloudcmd").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn applications_work_on_their_files() {
     if is_short_run("clients::applications_work_on_their_files") {
         return;

@@ -1,11 +1,13 @@
 //! Checks the files in `deploy/` with their own tools, and runs the container's entrypoint on plain
-//! processes. No container engine takes part.
+//! processes. Only `platforms` uses a container engine.
 
 mod alerts;
 mod handbook;
+mod lost_key;
 mod machines;
 mod platforms;
 mod proxies;
+mod small_memory;
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
@@ -133,6 +135,11 @@ fn helm_accepts_the_chart() {
     ] {
         assert!(large.contains(expected), "{expected} is missing from:\n{large}");
     }
+    let values = "ids.runAsUser=1000680000,ids.runAsGroup=0,ids.fsGroup=auto,backupClaim=nas";
+    let own = run(&format!("helm template helm/skep --set {values}"));
+    for expected in ["runAsUser: 1000680000", "runAsGroup: 0", "claimName: \"nas\""] {
+        assert!(own.contains(expected) && !own.contains("fsGroup:"), "{expected}:\n{own}");
+    }
     for values in ["encrypt=true", "restore.from=s3://backups,restore.sheetSecret=sheet"] {
         let refused = output_of(&mut shell(&format!("helm template helm/skep --set {values}")));
         assert!(refused.unwrap_err().contains("volumes.key"), "{values}");
@@ -165,7 +172,7 @@ fn compose_gives_each_node_a_valid_configuration() {
     let arguments = "--file container/compose.yaml config --format json";
     let json = run(&format!("docker-compose {arguments} || docker compose {arguments}"));
     let compose: serde_json::Value = serde_json::from_str(&json).unwrap();
-    assert_eq!(compose["secrets"].as_object().unwrap().len(), 1, "only the password is asked for");
+    assert_eq!(compose["configs"].as_object().unwrap().len(), 1, "only the password is asked for");
     for name in ["n1", "n2", "n3"] {
         let variables = compose["services"][name]["environment"].as_object().unwrap();
         let mut check = shell("skep config check --config container/skep.toml");

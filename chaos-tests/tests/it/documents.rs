@@ -61,7 +61,7 @@ fn a_conversion_ends_when_its_time_is_used_up() {
         // Each choice of the font looks at its whole dictionary.
         let font = format!("/Font <</F <</Padding ({})>> >> /XObject", "x".repeat(4 << 20));
         let endless = pdf("", &"/F 9 Tf ".repeat(1 << 20)).replace("/XObject", &font);
-        assert_eq!(signal_after_converting(&endless), Some(Signal::KILL.as_raw()));
+        assert_eq!(signal_after_converting(&endless), Some(Signal::XCPU.as_raw()));
     }
 }
 

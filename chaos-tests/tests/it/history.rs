@@ -431,4 +431,11 @@ async fn the_command_line_runs_a_large_restore_as_a_job() {
         .into_stdout()
         .unwrap();
     assert!(again.contains("\"done\":true"), "{again}");
+
+    let body = json!({"Operations": [put(folder, 0, "stray")]});
+    rest(&client, Method::POST, "/a/tree/batch", body).await.unwrap();
+    let undo = ["undo", "--by", "admin", "--since", &at, "--recycle-new", "--json"];
+    let undone = cluster.skep(0, &undo).into_stdout().unwrap();
+    assert!(undone.contains("\"recycled\":1,"), "{undone}");
+    assert_eq!(client.get("/common-files/much/f0000").await, Ok(None));
 }

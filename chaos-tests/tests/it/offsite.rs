@@ -6,12 +6,15 @@ mod encrypted;
 mod faults;
 mod faulty_bucket;
 mod format;
+mod kept_versions;
 mod locked;
 mod markers;
 mod memory;
 mod mistakes;
+mod new_key;
 mod outages;
 mod stand_in;
+mod writer;
 
 use std::fs;
 use std::path::{Path, PathBuf};

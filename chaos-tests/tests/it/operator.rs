@@ -4,6 +4,8 @@ mod console;
 mod copies;
 mod disks;
 mod file_systems;
+mod next_start;
+mod old_processor;
 mod queues;
 mod replacement;
 
@@ -130,6 +132,7 @@ async fn a_cluster_shrinks_to_one_node_only_by_force() {
     refused(&cluster, 0, "node drain n3", "needs 3 nodes").await;
     run(&cluster, 0, "datasource set-profile pydiods1 auto").await;
     assert!(run(&cluster, 0, "node remove n1 --yes --wait").await.contains("can be shut down"));
+    assert!(run(&cluster, 0, "node ok-to-stop --wait 20").await.contains("may be stopped"));
     cluster.kill(0);
     refused(&cluster, 1, "node remove n2 --yes", "no longer survive").await;
     run(&cluster, 2, "node remove n2 --yes --force").await;

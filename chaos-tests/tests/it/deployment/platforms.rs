@@ -24,6 +24,13 @@ fn the_chart_works_with_an_api_server() {
 }
 
 #[test]
+fn the_image_works_with_compose_and_caddy() {
+    let programs = "podman runc iptables docker-compose debootstrap dpkg-scanpackages jq oathtool";
+    let script = r#"containers.sh "$(command -v skep)""#;
+    run_script("the_image_works_with_compose_and_caddy", script, programs);
+}
+
+#[test]
 fn the_entrypoint_restores_and_encrypts() {
     run_script("the_entrypoint_restores_and_encrypts", "entrypoint.sh", "findmnt");
 }
