@@ -1,4 +1,4 @@
-//! The study of size: what ten times as many files, or people, cost.
+//! The study of size: what ten times as many files, people or changes cost.
 //!
 //! Each size has a kept cluster of its own. So every run measures both sizes in turn, with any
 //! binary, and the cost of people is not mistaken for that of files.
@@ -12,6 +12,7 @@ mod people;
 mod progress;
 mod requests;
 mod site;
+mod undo;
 mod upkeep;
 
 use self::findings::{CostUnit, SizeCost};
@@ -25,6 +26,7 @@ use crate::study::Study;
 
 const FILES_DEFAULT: u64 = 200_000;
 const PEOPLE_DEFAULT: u64 = 500;
+const FILES_PER_CHANGE: u64 = 20;
 /// The aim for work that has to touch every file.
 const LINEAR_AIM: f64 = 12.0;
 /// The aim for what should not depend on the size.
@@ -43,11 +45,13 @@ enum SizePhase {
     Sweep,
     Memory,
     Search,
+    Undo,
+    UndoMemory,
 }
 
 /// The rows that restart their clusters with other settings come late. The search is last, because
 /// its index takes longer to build than the import.
-const ROWS: [(&str, Stock, SizePhase); 11] = [
+const ROWS: [(&str, Stock, SizePhase); 13] = [
     ("files/import", Stock::Files, SizePhase::Import),
     ("files/requests", Stock::Files, SizePhase::Requests),
     ("files/backup", Stock::Files, SizePhase::Backup),
@@ -59,6 +63,8 @@ const ROWS: [(&str, Stock, SizePhase); 11] = [
     ("files/search", Stock::Files, SizePhase::Search),
     ("people/requests", Stock::People, SizePhase::Requests),
     ("people/memory", Stock::People, SizePhase::Memory),
+    ("changes/undo", Stock::Changes, SizePhase::Undo),
+    ("changes/memory", Stock::Changes, SizePhase::UndoMemory),
 ];
 
 /// Returns the names of the study's rows.
@@ -74,12 +80,14 @@ pub(crate) async fn study(
 ) -> Result<Study, Fault> {
     let files = later.files.unwrap_or(FILES_DEFAULT).next_multiple_of(files::PER_FOLDER);
     let people = later.people.unwrap_or(PEOPLE_DEFAULT).next_multiple_of(people::PER_TEAM);
+    let changes = (files / FILES_PER_CHANGE).next_multiple_of(files::PER_FOLDER);
     let mut journal = RunJournal::open(options)?;
     let mut costs = Vec::new();
     let mut fillings = Vec::new();
     let mut failures = Vec::new();
     let mut finished = Vec::new();
-    for (stock, size) in [(Stock::Files, files), (Stock::People, people)] {
+    for (stock, size) in [(Stock::Files, files), (Stock::People, people), (Stock::Changes, changes)]
+    {
         let mut pair = SitePair::new(options, stock, size);
         for (name, _, phase) in ROWS.into_iter().filter(|(_, of, _)| *of == stock) {
             let Some(place) = rows.iter().position(|row| row == name) else { continue };
@@ -127,6 +135,8 @@ async fn measure(phase: SizePhase, pair: &mut SitePair<'_>) -> Result<Vec<SizeCo
         SizePhase::Restart => upkeep::restart(pair).await?,
         SizePhase::Rebuild => upkeep::rebuild(pair).await?,
         SizePhase::Search => requests::search_cost(pair).await?,
+        SizePhase::Undo => undo::time(pair).await?,
+        SizePhase::UndoMemory => undo::memory(pair).await?,
         SizePhase::Memory => requests::memory(pair).await?,
     };
     Ok(vec![cost])

@@ -18,6 +18,7 @@ use futures_util::future::try_join_all;
 
 pub use data::{PreparedData, list_whole, prepare};
 pub(crate) use data::{create_folders, fresh_seed, write_set};
+pub(crate) use history_data::instant_now;
 use meter::Meter;
 pub(crate) use restore::restore;
 use steps::Steps;

@@ -22,7 +22,7 @@ pub(super) const LOGIN: &str = "bystander";
 pub(super) const CLIENTS: u64 = 12;
 const RIGHTS_CHANGES_PER_ROUND: u32 = 10;
 /// A node does not report how full its caches are, so they are shrunk instead of subtracted.
-const SMALLEST_CACHES: [&str; 3] =
+pub(super) const SMALLEST_CACHES: [&str; 3] =
     ["memory.block_cache_mib=8", "memory.write_buffer_mib=8", "memory.index_cache_mib=8"];
 const POLL_BODY: &str = r#"<d:propfind xmlns:d="DAV:"><d:prop><d:getetag/></d:prop></d:propfind>"#;
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::caller::PatientCaller;
 use super::findings::{CostUnit, SizeCost};
 use super::progress::{self, REPORT_INTERVAL};
-use super::{files, journal, people, requests};
+use super::{files, journal, people, requests, undo};
 use crate::cli::RunOptions;
 use crate::cluster::BenchCluster;
 use crate::fault::Fault;
@@ -33,6 +33,8 @@ pub(super) fn root(options: &RunOptions) -> PathBuf {
 pub(super) enum Stock {
     Files,
     People,
+    /// Files that are each changed once before an undo.
+    Changes,
 }
 
 impl Stock {
@@ -40,6 +42,7 @@ impl Stock {
         match self {
             Self::Files => "files",
             Self::People => "people",
+            Self::Changes => "changes",
         }
     }
 }
@@ -133,7 +136,7 @@ impl<'a> SitePair<'a> {
         progress::wait_while(cluster, progress::unsettled).await?;
         people::add_user(&mut PatientCaller::new(side, 0), requests::LOGIN).await?;
         let (per_step, at_once) = match self.stock {
-            Stock::Files => (files::PER_FOLDER, 24),
+            Stock::Files | Stock::Changes => (files::PER_FOLDER, 24),
             Stock::People => {
                 files::add_folder(side, 0).await?;
                 // Each change of rights makes the others in flight start again.
@@ -143,6 +146,7 @@ impl<'a> SitePair<'a> {
         let add = |step| async move {
             match self.stock {
                 Stock::Files => files::add_folder(side, step).await,
+                Stock::Changes => undo::add_folder(side, step).await,
                 Stock::People => people::add_team(cluster, step).await,
             }
         };
@@ -176,7 +180,7 @@ impl<'a> SitePair<'a> {
         let opened =
             BenchCluster::open_kept(binary, &filling.label(), &folder, &self.settings).await;
         let advice = format!("The logs are in {}; delete it to start afresh", folder.display());
-        let files = if self.stock == Stock::Files { filling.size } else { files::PER_FOLDER };
+        let files = if self.stock == Stock::People { files::PER_FOLDER } else { filling.size };
         Ok(KeptSite { cluster: opened.map_err(|fault| fault.advise(advice))?, files })
     }
 
