@@ -52,6 +52,7 @@ use keeper::IndexKeeper;
 pub(crate) use passage::Passage;
 pub(crate) use request::{HiddenSubtrees, SearchScope, SearchTerms, extension_of, tags_of};
 use text_queue::TextQueue;
+pub(crate) use words::joined as folded_words;
 
 /// The handle through which requests use the indexes. Cheap to clone.
 #[derive(Clone, Debug)]

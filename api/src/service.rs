@@ -116,6 +116,7 @@ pub struct ServiceState {
     /// revision of its user, because a hand-over moves the folder away.
     homes: Arc<Mutex<BTreeMap<(RecordId, RecordId), u64>>>,
     page_hints: Arc<page_hints::PageHints>,
+    directory: people::directory::DirectoryCache,
     creations: Arc<Rate<RecordId>>,
     sign_ins: Arc<Rate<(RecordId, IpAddr)>>,
     scan_turns: Arc<scan_turns::ScanTurns>,
@@ -139,6 +140,7 @@ impl Service {
             parts: Arc::new(parts),
             homes: Arc::default(),
             page_hints: Arc::default(),
+            directory: people::directory::DirectoryCache::default(),
             creations: Arc::new(Rate::new(
                 Limit::UserCreations,
                 USER_CREATIONS.into(),

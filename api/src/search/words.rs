@@ -37,7 +37,7 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = Word<'_>> {
 }
 
 /// Returns the words in one string. Each begins with a space, unless its script has none.
-pub(super) fn joined(text: &str) -> String {
+pub(crate) fn joined(text: &str) -> String {
     let mut joined = String::new();
     for word in words(text) {
         joined.push_str(if word.is_unspaced { "" } else { " " });

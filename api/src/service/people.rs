@@ -5,6 +5,7 @@
 //! - A change is applied only if rights have not changed since it was planned.
 
 pub(crate) mod attributes;
+pub(crate) mod directory;
 pub(crate) mod groups;
 pub mod identity;
 pub(crate) mod import;

@@ -104,6 +104,28 @@ async fn contacts_show_the_cells_and_teams_in_common() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn contacts_are_found_word_by_word_as_soon_as_they_change() {
+    let node = Node::start().await;
+    let admin = node.admin().await;
+    let ana = node.person("ana").await;
+    let found = async |search: &str| {
+        let path = format!("/a/skep/contacts?search={search}");
+        column(&node.call_as(&ana, "GET", &path, Value::Null).await["Contacts"], "/Label")
+    };
+    assert!(found("muller").await.is_empty());
+    for name in ["Bert Müller", "Bert Groß"] {
+        let named = json!({"Attributes": {"displayName": name}});
+        node.call_as(&admin, "PUT", "/a/user/bert", named).await;
+        assert_eq!(found("bert").await, [name]);
+    }
+    assert_eq!(found("GROSS,+ber").await, ["Bert Groß"]);
+    assert!(found("muller").await.is_empty());
+    node.team(&ana, "Großkunden", &[]).await;
+    assert_eq!(found("gross").await, ["Bert Groß", "Großkunden"]);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn contacts_come_in_pages() {
     let node = Node::start().await;
     let admin = node.admin().await;

@@ -20,6 +20,8 @@ use crate::workload::as_f64;
 /// The user whose requests are measured.
 pub(super) const LOGIN: &str = "bystander";
 pub(super) const CLIENTS: u64 = 12;
+/// Unlike the other requests, a search for a person compares everybody's name.
+const PICKER_AIM: f64 = 2.0;
 const RIGHTS_CHANGES_PER_ROUND: u32 = 10;
 /// A node does not report how full its caches are, so they are shrunk instead of subtracted.
 pub(super) const SMALLEST_CACHES: [&str; 3] =
@@ -35,6 +37,7 @@ enum UserRequest {
     Poll,
     Start,
     Jobs,
+    Picker,
     Put,
 }
 
@@ -43,7 +46,7 @@ impl UserRequest {
     fn all(stock: Stock) -> Vec<Self> {
         let mut all = vec![Self::Stat, Self::List, Self::Poll];
         if stock == Stock::People {
-            all.extend([Self::Search, Self::Start, Self::Jobs]);
+            all.extend([Self::Search, Self::Start, Self::Jobs, Self::Picker]);
         }
         all.extend([Self::Get, Self::Put]);
         all
@@ -58,6 +61,7 @@ impl UserRequest {
             Self::Poll => "sync poll",
             Self::Start => "start of the web page",
             Self::Jobs => "list of jobs",
+            Self::Picker => "search for a person",
             Self::Put => "PUT",
         }
     }
@@ -89,6 +93,10 @@ impl UserRequest {
             }
             Self::Start => expect(&caller.text(|| Request::get("/a/skep/start"), "").await?, LOGIN),
             Self::Jobs => caller.json(Method::POST, "/a/jobs/user", &json!({})).await.map(drop),
+            Self::Picker => {
+                let head = || Request::get("/a/skep/contacts?search=person-0-4");
+                expect(&caller.text(head, "").await?, "person-0-4")
+            }
         }
     }
 
@@ -116,6 +124,7 @@ pub(super) async fn costs(pair: &mut SitePair<'_>) -> Result<Vec<SizeCost>, Faul
     pair.start(&[]).await?;
     let mut costs = Vec::new();
     for request in UserRequest::all(pair.stock) {
+        let aim = if matches!(request, UserRequest::Picker) { PICKER_AIM } else { aim };
         costs.push(cost_of(request, pair, aim).await?);
     }
     if pair.stock == Stock::People {

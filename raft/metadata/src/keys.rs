@@ -272,6 +272,7 @@ pub(crate) enum LaterKind {
     JobByUser = 165,
     HolderByName = 166,
     WorkspacesRevision = 167,
+    HoldersRevision = 168,
     TokenByScope = 174,
     DesktopWorkspaces = 220,
     Hidden = 225,

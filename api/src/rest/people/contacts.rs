@@ -10,7 +10,6 @@ use skep_metadata::state::people::{RoleHolder, is_internal};
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::{WorkspaceRecord, WorkspaceScope};
-use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
 use super::messages::{RoleMessage, UserMessage};
@@ -21,8 +20,9 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
 use crate::request::account::run_blocking;
+use crate::service::people::directory::{self, Directory, NameSearch};
 use crate::service::people::identity::record_id;
-use crate::service::people::{Viewer, attributes, malformed, roles};
+use crate::service::people::{Viewer, attributes, malformed};
 
 /// The selection of contacts.
 #[derive(Default, Deserialize)]
@@ -30,7 +30,7 @@ use crate::service::people::{Viewer, attributes, malformed, roles};
 pub(crate) struct ContactsQuery {
     /// `people`, `external`, `teams`, `groups` or `all` (the default).
     kind: String,
-    /// A part of a name, login or email address.
+    /// Parts of a name, login or email address, in any order.
     search: String,
     /// The value of `Next` in the previous page.
     after: String,
@@ -154,7 +154,9 @@ pub(crate) async fn list_contacts(
     let caller = request.caller().await?;
     let Query(query) = query.map_err(|rejection| malformed(rejection.body_text()))?;
     let (viewer, cells) = (Viewer::calling(&caller)?, cells_of(&caller)?);
-    Ok(answer(run_blocking(move || page(&viewer, &cells, &query)).await?))
+    let service = caller.service().clone();
+    let listed = move || page(&viewer, &*directory::of(&service, &viewer.view)?, &cells, &query);
+    Ok(answer(run_blocking(listed).await?))
 }
 
 /// Lists a team's members. A caller who may change the team also gets those who are hidden.
@@ -192,15 +194,14 @@ pub(crate) async fn relation(Path(user): Path<String>, request: RestRequest) -> 
 
 fn page(
     viewer: &Viewer,
+    directory: &Directory,
     cells: &[WorkspaceRecord],
     query: &ContactsQuery,
 ) -> Result<ContactsPage, Failure> {
-    let mut found = find(viewer, query)?;
-    found.sort();
+    let mut found = find(viewer, directory, query)?;
     let has_more = found.len() > limits::CONTACTS_PAGE;
     found.truncate(limits::CONTACTS_PAGE);
-    let shown =
-        |(_, id): &(String, RecordId)| contact(viewer, cells, &roles::visible(viewer, *id)?);
+    let shown = |(_, holder): &(String, RoleHolder)| contact(viewer, cells, holder);
     Ok(ContactsPage {
         contacts: found.iter().map(shown).collect::<Result<_, _>>()?,
         next: found.pop().filter(|_| has_more).map(|(position, _)| position),
@@ -211,8 +212,13 @@ fn page(
     })
 }
 
-/// Returns the position and id of each matching contact after `query.after`.
-fn find(viewer: &Viewer, query: &ContactsQuery) -> Result<Vec<(String, RecordId)>, Failure> {
+/// Returns the matching contacts after `query.after` with their positions, up to one more than a
+/// page holds.
+fn find(
+    viewer: &Viewer,
+    directory: &Directory,
+    query: &ContactsQuery,
+) -> Result<Vec<(String, RoleHolder)>, Failure> {
     let wanted: &[&str] = match query.kind.as_str() {
         "" | "all" => &["person", "external", "team", "group"],
         "people" => &["person"],
@@ -221,23 +227,16 @@ fn find(viewer: &Viewer, query: &ContactsQuery) -> Result<Vec<(String, RecordId)
         "groups" => &["group"],
         _ => return Err(malformed("kind: send people, external, teams, groups or all")),
     };
-    let search = query.search.to_lowercase();
-    let is_like = |text: &str| text.to_lowercase().contains(&search);
-    let users = viewer.view.each_user().map(|user| user.map(RoleHolder::User));
-    let teams = viewer.view.each_role().map(|role| role.map(RoleHolder::Role));
-    let groups = viewer.view.user_groups()?.into_iter().map(RoleHolder::Group).map(Ok);
+    let search = NameSearch::new(&query.search);
+    let search = if is_internal(&viewer.user) { search.with_addresses() } else { search };
     let mut found = Vec::new();
-    for holder in users.chain(teams).chain(groups) {
-        let holder = holder?;
-        let matches = is_like(holder.label())
-            || matches!(&holder, RoleHolder::User(user)
-                if is_like(&user.login) || (is_internal(&viewer.user) && is_like(&user.email)));
-        if matches && wanted.contains(&kind_of(&holder)) && viewer.sees(&holder) {
-            found
-                .push((format!("{}  {}", holder.label().to_lowercase(), holder.id()), holder.id()));
+    for entry in directory.find(&search, &query.after) {
+        let holder = viewer.holder(entry.id)?.filter(|holder| wanted.contains(&kind_of(holder)));
+        found.extend(holder.map(|holder| (entry.position.clone(), holder)));
+        if found.len() > limits::CONTACTS_PAGE {
+            break;
         }
     }
-    found.retain(|(position, _)| *position > query.after);
     Ok(found)
 }
 

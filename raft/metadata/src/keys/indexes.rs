@@ -65,3 +65,8 @@ state_key!(
     /// The index of the last log entry that wrote a workspace or a grant.
     WorkspacesRevisionKey {} in Meta, Workspace as WorkspacesRevision holds u64
 );
+
+state_key!(
+    /// The index of the last log entry that wrote a user, a role or a user group.
+    HoldersRevisionKey {} in Meta, User as HoldersRevision holds u64
+);

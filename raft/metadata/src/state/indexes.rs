@@ -17,9 +17,9 @@ use bytes::Bytes;
 use self::derived::SOURCES;
 use self::writer::IndexWriter;
 use crate::keys::indexes::{
-    GrantByEntryKey, HolderByNameKey, IndexCursorKey, WorkspacesRevisionKey,
+    GrantByEntryKey, HolderByNameKey, HoldersRevisionKey, IndexCursorKey, WorkspacesRevisionKey,
 };
-use crate::keys::{GrantKey, StateKey, WorkspaceKey};
+use crate::keys::{GrantKey, RoleKey, StateKey, UserGroupKey, UserKey, WorkspaceKey};
 use crate::state::{limits, read};
 use crate::store::{
     Changes, Direction, Family, MemoryStore, ReadState, Row, StateError, StateStore,
@@ -46,12 +46,15 @@ pub(crate) fn follow(
         writer.put(&IndexCursorKey {}, &cursor);
     }
     for (key, is) in changes.of(Family::Meta) {
-        let Some(kind) = key.first().filter(|kind| SOURCES.contains(kind)) else { continue };
-        if *key < cursor {
+        let Some(kind) = key.first() else { continue };
+        if SOURCES.contains(kind) && *key < cursor {
             writer.replace(key, before.get(Family::Meta, key)?, is.clone())?;
         }
         if [WorkspaceKey::NUMBER, GrantKey::NUMBER].contains(kind) {
             writer.put(&WorkspacesRevisionKey {}, &log_index);
+        }
+        if [UserKey::NUMBER, RoleKey::NUMBER, UserGroupKey::NUMBER].contains(kind) {
+            writer.put(&HoldersRevisionKey {}, &log_index);
         }
     }
     for (key, value) in writer.into_rows() {

@@ -7,7 +7,8 @@ use skep_placement::ids::RecordId;
 use super::SystemView;
 use super::memo::read_once;
 use crate::keys::indexes::{
-    ClassSizeKey, HolderByNameKey, JobByUserKey, WorkspaceByClassKey, WorkspacesRevisionKey,
+    ClassSizeKey, HolderByNameKey, HoldersRevisionKey, JobByUserKey, WorkspaceByClassKey,
+    WorkspacesRevisionKey,
 };
 use crate::keys::{JobByStateKey, WorkspaceKey};
 use crate::level::Level;
@@ -47,6 +48,14 @@ impl SystemView {
             return self.index();
         }
         Ok(self.one(&WorkspacesRevisionKey {})?.unwrap_or(0).max(self.rights_revision()?))
+    }
+
+    /// Returns a number that changes whenever a user, a role or a user group does.
+    pub fn holders_revision(&self) -> Result<u64, StateError> {
+        if self.level()? < Level::FOUR {
+            return self.index();
+        }
+        Ok(self.one(&HoldersRevisionKey {})?.unwrap_or(0))
     }
 
     /// Returns the workspaces of a class, ordered by id.

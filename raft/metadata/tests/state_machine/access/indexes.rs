@@ -123,6 +123,17 @@ fn the_revision_of_workspaces_follows_a_new_cell_but_no_job() {
 }
 
 #[test]
+fn the_revision_of_holders_follows_a_new_name_but_no_job() {
+    let mut world = World::office();
+    world.system.rise_to(Level::FOUR);
+    let before = world.system.view().holders_revision().unwrap();
+    add_jobs(&mut world.system, 1..2, "copy", JobState::Queued);
+    assert_eq!(world.system.view().holders_revision().unwrap(), before);
+    world.user(ANA, |user| user.display_name = "Ana Müller".to_owned());
+    assert!(world.system.view().holders_revision().unwrap() > before);
+}
+
+#[test]
 fn the_jobs_of_deletions_go_first_at_the_cap() {
     let mut group = Group::system();
     group.rise_to(Level::FOUR);
