@@ -58,6 +58,8 @@ pub const CODE_LIFETIME: Duration = Duration::from_secs(60);
 pub const STEP_LIFETIME: Duration = Duration::from_secs(900);
 /// The lifetime of a link for resetting a password.
 pub const RESET_LIFETIME: Duration = Duration::from_secs(1_200);
+/// The most accounts with one address that get a link for one request.
+pub(crate) const RESET_ACCOUNTS: usize = 10;
 /// The lifetime of an invitation.
 pub const INVITATION_LIFETIME: Duration = Duration::from_secs(48 * 3_600);
 /// The maximum length of the query of an OAuth authorization request.

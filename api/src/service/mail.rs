@@ -132,9 +132,18 @@ impl Service {
             .map_err(|error| bad_request(format!("the mail was not sent: {}", error_line(&error))))
     }
 
+    /// Returns the name under which mails are sent, if the organisation has set one.
+    pub(super) fn organisation_name(&self) -> Option<String> {
+        let mut name = self.metadata().system_stale().organisation().ok()?.name;
+        name.retain(|letter| !letter.is_control());
+        Some(name).filter(|name| !name.is_empty())
+    }
+
     /// Encodes and seals a mail. Returns `None` if its address is invalid.
     pub(super) fn compose(&self, settings: &MailSettings, mail: &Mail) -> Option<MailRecord> {
-        let from = address::sender(&settings.from).ok()?;
+        let organisation = self.organisation_name();
+        let mut from = address::sender(&settings.from).ok()?;
+        from.name = from.name.or_else(|| organisation.clone());
         let to = address::recipient(&mail.to).ok()?;
         let id = RecordId(self.draw_id());
         let subject = mail.subject.chars().filter(|letter| !letter.is_control());
@@ -144,6 +153,9 @@ impl Service {
         text.truncate(text.floor_char_boundary(limits::MAIL_TEXT_BYTES));
         if !mail.path.is_empty() {
             text = format!("{text}\n\n{}{}\n", settings.site_url, mail.path);
+        }
+        if let Some(name) = organisation {
+            text = format!("{}\n\n-- \n{name}\n", text.trim_end());
         }
         let message = Message::builder()
             .message_id(Some(format!("<{id}@{}>", from.email.domain())))

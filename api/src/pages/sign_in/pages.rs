@@ -132,7 +132,10 @@ impl Door {
             @if !organisation::connectors().is_empty() {
                 p { (text("If you use your organisation’s account, reset its password there.")) }
             }
-            form method="post" { (username("")) button { (text("Send link")) } }
+            form method="post" {
+                (login_field(text("Username or email address"), ""))
+                button { (text("Send link")) }
+            }
             (back())
         };
         self.page(text("Forgot password"), &card, failure)
@@ -299,9 +302,13 @@ fn alert(failure: &Failure) -> Markup {
 }
 
 fn username(login: &str) -> Markup {
+    login_field(text("Username"), login)
+}
+
+fn login_field(label: &str, login: &str) -> Markup {
     html! {
         .field {
-            label for="login" { (text("Username")) }
+            label for="login" { (label) }
             input #login name="login" value=(login) required autocomplete="username"
                 autocapitalize="none" spellcheck="false" autofocus[login.is_empty()];
         }

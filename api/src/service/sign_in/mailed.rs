@@ -16,45 +16,51 @@ use crate::auth::password::Passwords;
 use crate::auth::ticket::Ticket;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::request::account::run_blocking;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
 use crate::service::Service;
 use crate::service::mail::{Mail, sender_name, settings_of};
-use crate::service::people::Viewer;
+use crate::service::people::{Viewer, directory};
 
 impl Service {
-    /// Mails a link for choosing a new password, if the account has a password and an address.
+    /// Mails a link for choosing a new password to each account that has this login or address.
     ///
-    /// Public: the answer is the same for every login, and takes one commit in either case.
+    /// Public: the answer is the same for every name, and takes a commit even if no account has it.
     pub(crate) async fn request_reset(
         &self,
         authenticator: &Authenticator,
-        login: &str,
+        name: &str,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let view = self.metadata().system(context.deadline()).await?;
         let settings = settings_of(&view)?;
         authenticator.count_reset(context.remote)?;
-        let user = view.user_by_login(login)?;
-        // Do not mail a reset link to an unconfirmed address. It may belong to the person who
-        // created the account rather than to its user.
-        let user = user.filter(|user| {
-            !user.disabled && !user.password_phc.is_empty() && !user.email_unconfirmed
-        });
-        let text = format!(
-            "Someone asked to reset the password of your account \"{login}\". If it was not you, \
-             ignore this mail.\n\nThis link works once, within {} minutes:",
-            limits::RESET_LIFETIME.as_secs() / 60
-        );
-        let queue = user
-            .and_then(|user| self.ticket_mail(&settings, &user, TokenKind::Reset, text, context));
-        match self.propose_for_cluster(What::QueueMails(queue.unwrap_or_default()), context).await {
-            Err(failure) if failure.is_fault() || failure.code == ErrorCode::TooBusy => {
-                Err(failure)
-            }
-            // Report success anyway, because an error would reveal that the account exists.
-            _ => Ok(()),
+        let service = self.clone();
+        let name = name.to_owned();
+        let users = run_blocking(move || resettable(&service, &view, &name)).await?;
+        let mail = |user: &UserRecord| {
+            let text = format!(
+                "Someone asked to reset the password of your account \"{}\". If it was not you, \
+                 ignore this mail.\n\nThis link works once, within {} minutes:",
+                user.login,
+                limits::RESET_LIFETIME.as_secs() / 60
+            );
+            self.ticket_mail(&settings, user, TokenKind::Reset, text, context)
+        };
+        let mut queues: Vec<_> = users.iter().filter_map(mail).collect();
+        if queues.is_empty() {
+            queues.push(QueueMails::default());
         }
+        for queue in queues {
+            // Other refusals are not reported, because they would reveal that the account exists.
+            if let Err(failure) = self.propose_for_cluster(What::QueueMails(queue), context).await
+                && (failure.is_fault() || failure.code == ErrorCode::TooBusy)
+            {
+                return Err(failure);
+            }
+        }
+        Ok(())
     }
 
     /// Invites a user who has never signed in, or whose owner has left. The proof is for the
@@ -120,9 +126,13 @@ impl Service {
         text: String,
         context: &RequestContext,
     ) -> Option<QueueMails> {
+        let site = self.organisation_name();
+        let site = site.as_deref().unwrap_or("Skep");
         let (subject, lifetime) = match kind {
-            TokenKind::Invitation => ("You are invited to Skep", limits::INVITATION_LIFETIME),
-            _ => ("Reset your password", limits::RESET_LIFETIME),
+            TokenKind::Invitation => {
+                (format!("You are invited to {site}"), limits::INVITATION_LIFETIME)
+            }
+            _ => (format!("Reset your password for {site}"), limits::RESET_LIFETIME),
         };
         let account = TokenRecord {
             user: user.id.clone(),
@@ -133,8 +143,27 @@ impl Service {
         ticket.record.ticket =
             Some(TicketDetails { email: user.email.clone(), ..TicketDetails::default() });
         let path = format!("/user/reset-password/{}", ticket.secret.expose());
-        let mail = Mail { to: user.email.clone(), subject: subject.to_owned(), text, path };
+        let mail = Mail { to: user.email.clone(), subject, text, path };
         let mails = vec![self.compose(settings, &mail)?];
         Some(QueueMails { mails, ticket: Some(ticket.issued()), ..QueueMails::default() })
     }
+}
+
+/// Returns the accounts with this login or address whose password can be reset by mail.
+fn resettable(
+    service: &Service,
+    view: &SystemView,
+    name: &str,
+) -> Result<Vec<UserRecord>, Failure> {
+    let mut users = Vec::from_iter(view.user_by_login(name)?);
+    if name.contains('@') {
+        for id in directory::of(service, view)?.users_at(name) {
+            let other = view.user(id)?.filter(|user| users.first() != Some(user));
+            users.extend(other);
+        }
+    }
+    // An unconfirmed address may belong to the person who created the account, not to its user.
+    users.retain(|user| !user.disabled && !user.password_phc.is_empty() && !user.email_unconfirmed);
+    users.truncate(limits::RESET_ACCOUNTS);
+    Ok(users)
 }

@@ -70,6 +70,33 @@ async fn resets_reveal_no_login_flood_no_mailbox_and_expire() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reset_by_address_mails_each_confirmed_account_in_the_organisations_name() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let name = "Müller & \"Söhne\", Köln";
+    node.call_as(&node.admin().await, "PUT", "/a/skep/organisation", json!({"Name": name})).await;
+    let ana = with_mailbox(&node, "ana").await;
+    let made = json!({"Password": PASSWORD, "Attributes": {"email": "ana@example.org"}});
+    node.person_with("ana-lab", made.clone()).await;
+    node.call_as(&ana, "PUT", "/a/user/guest", made).await;
+    let unknown = forgot(&node, "eve@example.org").await;
+    assert_eq!(forgot(&node, " Ana@Example.org ").await.text(), unknown.text());
+    let mails = smtp.receive(&node).await;
+    let mut logins = Vec::new();
+    for mail in &mails {
+        let text = text_of(&mail["text"]);
+        logins.push(between(&text, "your account \"", '"').to_owned());
+        assert!(text.trim_end().ends_with(name), "{text}");
+        assert!(text_of(&mail["Subject"]).ends_with(name), "{mail}");
+        assert_eq!(visit(&node, &link_in(mail)).await.status, 200);
+    }
+    logins.sort();
+    assert_eq!(logins, ["ana", "ana-lab"]);
+    let by_address = [("login", "ana@example.org"), ("password", PASSWORD)];
+    assert_eq!(submit(&node, "/login", &by_address).await.status, 401);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_password_is_reset_with_the_calls_of_cells() {
     let Some((smtp, node)) = SmtpServer::with_node().await else { return };
     with_mailbox(&node, "ana").await;
