@@ -417,6 +417,13 @@ mod tests {
     }
 
     #[test]
+    fn a_quoted_number_is_refused_for_its_quotation_marks() {
+        let found = faults("[raft]\nheartbeat_ms = \"100\"", &Overrides::default());
+        let is_named = |fault: &String| fault.contains("not \"100\" in quotation marks");
+        assert!(found.iter().any(is_named), "{found:?}");
+    }
+
+    #[test]
     fn folders_and_the_key_are_kept_apart() {
         let text = example()
             .replace("/var/lib/skep/devices/d1", "/var/lib/skep")

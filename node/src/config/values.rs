@@ -102,7 +102,7 @@ impl Source {
                     &origin,
                     format_args!(
                         "must be a whole number from {low} to {high}, not {}",
-                        shown(&value)
+                        shown(&value, &origin)
                     ),
                 );
                 default
@@ -123,7 +123,7 @@ impl Source {
                 self.wrong(
                     key,
                     &origin,
-                    format_args!("must be true or false, not {}", shown(other)),
+                    format_args!("must be true or false, not {}", shown(other, &origin)),
                 );
                 default
             }
@@ -197,8 +197,9 @@ fn kind(value: &Value) -> &'static str {
     }
 }
 
-fn shown(value: &Value) -> String {
+fn shown(value: &Value, origin: &Origin) -> String {
     match value {
+        Value::String(_) if !origin_is_text(origin) => format!("{value} in quotation marks"),
         Value::String(text) => format!("`{text}`"),
         other => other.to_string(),
     }

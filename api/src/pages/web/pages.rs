@@ -5,7 +5,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use skep_metadata::wire::meta::v1::Entry;
 
 use super::PAGE;
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::http_date;
 use crate::exchange::wire::seconds;
 use crate::ports::ClusterStatus;
@@ -68,11 +68,14 @@ fn framed(frame: &Frame<'_>, title: &str, content: &Markup) -> Markup {
 
 /// Renders an error page.
 pub(super) fn failure(failure: &Failure) -> Markup {
+    // Cells calls every entry a node, which people would take for a machine.
+    let is_missing = failure.code == ErrorCode::NotFound;
+    let title = if is_missing { "Not found" } else { failure.code.title() };
     document(
-        failure.code.title(),
+        title,
         &html! {
             main.narrow {
-                h1 { (failure.code.title()) }
+                h1 { (title) }
                 p.wrong role="alert" { (failure.detail) "." }
                 @if let Some(seconds) = failure.retry_after_seconds() {
                     p { "Try again in " (seconds) " s." }
