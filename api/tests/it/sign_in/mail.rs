@@ -73,7 +73,11 @@ async fn resets_reveal_no_login_flood_no_mailbox_and_expire() {
 async fn a_reset_by_address_mails_each_confirmed_account_in_the_organisations_name() {
     let Some((smtp, node)) = SmtpServer::with_node().await else { return };
     let name = "Müller & \"Söhne\", Köln";
-    node.call_as(&node.admin().await, "PUT", "/a/skep/organisation", json!({"Name": name})).await;
+    let admin = node.admin().await;
+    node.call_as(&admin, "PUT", "/a/skep/organisation", json!({"Name": name})).await;
+    let mut settings = node.call_as(&admin, "GET", "/a/skep/mail", Value::Null).await;
+    settings["From"] = json!("files@example.org");
+    node.call_as(&admin, "PUT", "/a/skep/mail", settings).await;
     let ana = with_mailbox(&node, "ana").await;
     let made = json!({"Password": PASSWORD, "Attributes": {"email": "ana@example.org"}});
     node.person_with("ana-lab", made.clone()).await;
@@ -87,6 +91,7 @@ async fn a_reset_by_address_mails_each_confirmed_account_in_the_organisations_na
         logins.push(between(&text, "your account \"", '"').to_owned());
         assert!(text.trim_end().ends_with(name), "{text}");
         assert!(text_of(&mail["Subject"]).ends_with(name), "{mail}");
+        assert!(text_of(&mail["From"]).contains("Köln"), "{mail}");
         assert_eq!(visit(&node, &link_in(mail)).await.status, 200);
     }
     logins.sort();
