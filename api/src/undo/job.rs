@@ -93,8 +93,14 @@ impl<'a> UndoRun<'a> {
                 self.checkpoint.cursor = None;
                 self.checkpoint.phase = match self.checkpoint.phase {
                     UndoPhase::Check => UndoPhase::Returns,
-                    UndoPhase::Returns if self.parameters.recycle_new => UndoPhase::Removals,
-                    UndoPhase::Returns | UndoPhase::Removals | UndoPhase::Done => UndoPhase::Done,
+                    UndoPhase::Returns if self.checkpoint.has_deferred => UndoPhase::Bins,
+                    UndoPhase::Returns | UndoPhase::Bins if self.parameters.recycle_new => {
+                        UndoPhase::Removals
+                    }
+                    UndoPhase::Returns
+                    | UndoPhase::Bins
+                    | UndoPhase::Removals
+                    | UndoPhase::Done => UndoPhase::Done,
                 };
                 if !self.is_preview() && self.checkpoint.phase == UndoPhase::Returns {
                     self.store()?;
@@ -114,8 +120,11 @@ impl<'a> UndoRun<'a> {
 
     async fn take_page(&mut self, datasource: DatasourceId) -> Result<(), Failure> {
         let running = self.running;
-        let is_removal = self.checkpoint.phase == UndoPhase::Removals;
-        let pass = if is_removal { UndoPass::Removals } else { UndoPass::Returns };
+        let pass = match self.checkpoint.phase {
+            UndoPhase::Check | UndoPhase::Returns | UndoPhase::Done => UndoPass::Returns,
+            UndoPhase::Bins => UndoPass::Bins,
+            UndoPhase::Removals => UndoPass::Removals,
+        };
         let question = UndoQuery {
             cursor: self.checkpoint.cursor.map(|(index, sub)| UndoCursor { index, sub }),
             limit: self.page_changes,
@@ -253,6 +262,7 @@ impl<'a> UndoRun<'a> {
                 checkpoint.tally.add_conflict(skip.obstacle(), path, None);
             }
             checkpoint.tally.created += page.created;
+            checkpoint.has_deferred |= page.has_deferred;
         }
         checkpoint.cursor = page.next.map(|next| (next.index, next.sub));
         checkpoint.datasource += u64::from(page.next.is_none());

@@ -118,6 +118,8 @@ pub(super) enum UndoPhase {
     #[default]
     Check,
     Returns,
+    /// Refills recycle bins with the room that the other returns have left.
+    Bins,
     Removals,
     Done,
 }
@@ -133,6 +135,8 @@ pub(super) struct UndoCheckpoint {
     pub(super) cursor: Option<(u64, u32)>,
     /// The number of steps that the check has found.
     pub(super) total: u64,
+    /// True if the returns have left something for [`UndoPhase::Bins`].
+    pub(super) has_deferred: bool,
     pub(super) tally: UndoTally,
 }
 

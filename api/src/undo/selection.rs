@@ -155,7 +155,11 @@ fn author_of(caller: &Caller, request: &UndoRequest) -> Result<RecordId, Failure
             "you can undo another person's changes only in a folder; send Path, and no Credential";
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
-    user.or_else(|| request.by.parse().ok()).ok_or_else(|| {
+    let by_id = match request.by.parse() {
+        Ok(id) if view.user(id)?.is_some() || view.is_retired(id)? => Some(id),
+        Ok(_) | Err(_) => None,
+    };
+    user.or(by_id).ok_or_else(|| {
         Failure::new(ErrorCode::NotFound, format!("there is no user named {}", request.by))
     })
 }

@@ -29,6 +29,13 @@ struct UndoRoot {
     scope: UndoScope,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReadOnlyRoots {
+    /// The changes in them are reported as refused.
+    Kept,
+    LeftOut,
+}
+
 pub(super) struct UndoWorkspaces {
     pub(super) who: Arc<SignedIn>,
     revision: u64,
@@ -53,7 +60,7 @@ impl UndoWorkspaces {
         if !selection.by_operator {
             for workspace in rights::workspaces_of(view, who.identity(), who.facts())? {
                 for place in Place::roots_of(view, who, workspace)? {
-                    found.add_own(view, place)?;
+                    found.add_own(view, place, ReadOnlyRoots::Kept)?;
                 }
             }
         }
@@ -81,7 +88,7 @@ impl UndoWorkspaces {
                 let scope = UndoScope { is_unrestricted: true, ..scope_of(&place) };
                 self.add(place.datasource(), UndoRoot { place, scope });
             } else {
-                self.add_own(view, place)?;
+                self.add_own(view, place, ReadOnlyRoots::LeftOut)?;
             }
         }
         if self.roots.is_empty() || named.is_past() {
@@ -91,13 +98,19 @@ impl UndoWorkspaces {
         Ok(())
     }
 
-    fn add_own(&mut self, view: &SystemView, place: Place) -> Result<(), Failure> {
+    fn add_own(
+        &mut self,
+        view: &SystemView,
+        place: Place,
+        read_only: ReadOnlyRoots,
+    ) -> Result<(), Failure> {
         let who = || Arc::clone(&self.who);
         let read = if_allowed(Authorized::<ReadTree, _>::decide(view, who(), place.clone()))?;
         let write = if_allowed(Authorized::<WriteTree, _>::decide(view, who(), place.clone()))?;
         // A frozen datasource must refuse the undo, and not be left out silently.
         let is_frozen = refuse_frozen(view, place.datasource()).is_err();
-        if let Some(read) = read.filter(|_| write.is_some() || is_frozen) {
+        let is_kept = write.is_some() || is_frozen || read_only == ReadOnlyRoots::Kept;
+        if let Some(read) = read.filter(|_| is_kept) {
             let reach = write
                 .as_ref()
                 .and_then(Authorized::reach)

@@ -32,6 +32,7 @@ mod read_only;
 mod scoped_keys;
 mod signatures;
 mod signed_chunks;
+mod undone_keys;
 mod versioning;
 mod xml;
 

@@ -5,12 +5,12 @@ use skep_metadata::wire::meta::v1::{PruneHistory, tree_command};
 
 use super::{Office, now};
 use crate::jobs::{end_of, run};
-use crate::people_fixtures::{Person, column, text_of};
+use crate::people_fixtures::{Person, column, new_uuid, text_of};
 use crate::shortcuts::now_plus;
 
 const UNDO: &str = "/a/skep/undo";
 
-async fn undo(office: &Office, who: &Person, request: Value) -> Value {
+pub(super) async fn undo(office: &Office, who: &Person, request: Value) -> Value {
     let id = text_of(&office.node.call_as(who, "POST", UNDO, request).await["Id"]);
     end_of(&office.node, &who.token, &id).await;
     office.node.call_as(who, "GET", &format!("{UNDO}/{id}"), Value::Null).await
@@ -111,6 +111,24 @@ async fn a_job_passes_on_its_credential_and_a_move_between_workspaces_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_in_a_workspace_that_has_become_read_only_are_conflicts() {
+    let office = Office::with(&["common-files/a.txt"]).await;
+    let Office { node, ana, bob, .. } = &office;
+    let worker = node.start_worker();
+    let since = now();
+    office.expect(ana, "PUT common-files/a.txt bad 204").await;
+    office.set(&ana.id, "read", "common-files").await;
+    office.expect(ana, "PUT common-files/a.txt worse 403").await;
+    let done = undo(&office, ana, json!({"Since": since})).await;
+    assert_eq!(column(&done["Conflicts"], "/Reason"), ["Refused"], "{done}");
+    let of_bob = json!({"By": bob.login, "Since": since, "Path": "common-files"});
+    assert_eq!(node.status_as(ana, "POST", UNDO, of_bob).await, 403);
+    assert_eq!(content(&office, "common-files/a.txt").await, "bad");
+    worker.stop().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn bad_requests_are_refused_with_the_reason() {
     let office = Office::with(&["common-files/a.txt"]).await;
     let Office { node, admin, bob, .. } = &office;
@@ -122,6 +140,7 @@ async fn bad_requests_are_refused_with_the_reason() {
         (admin, json!({"Since": "yesterday"}), 400, "RFC 3339"),
         (admin, json!({"Since": now(), "Until": "1"}), 400, "before Since"),
         (admin, json!({"Since": now(), "By": "nobody"}), 404, "no user named nobody"),
+        (admin, json!({"Since": now(), "By": new_uuid()}), 404, "no user named"),
         (admin, json!({"Since": now(), "Credential": "laptop"}), 400, "token:ID"),
         (admin, json!({"Since": now(), "Dry": true}), 400, "Dry"),
         (bob, json!({"Since": now(), "By": "ana"}), 403, "only in a folder"),

@@ -8,8 +8,8 @@ use skep_placement::ids::RecordId;
 
 use super::read;
 use crate::keys::{
-    MemberKey, OwnedKey, OwnedKind, ProfileRolesKey, RoleKey, TrailingName, UserByGroupKey,
-    UserGroupByNameKey, UserGroupKey, UserKey, UserRolesKey,
+    MemberKey, OwnedKey, OwnedKind, ProfileRolesKey, RetiredIdKey, RoleKey, TrailingName,
+    UserByGroupKey, UserGroupByNameKey, UserGroupKey, UserKey, UserRolesKey,
 };
 use crate::store::{Direction, ReadState, StateError};
 use crate::system_view::SystemView;
@@ -159,6 +159,11 @@ impl SystemView {
     /// Iterates over all roles and teams, ordered by id.
     pub fn each_role(&self) -> impl Iterator<Item = Result<RoleRecord, StateError>> {
         read::rows::<RoleKey>(self.state(), &[], Direction::Forward).map(|row| Ok(row?.1))
+    }
+
+    /// Returns true if the id is that of a deleted user or role.
+    pub fn is_retired(&self, id: RecordId) -> Result<bool, StateError> {
+        Ok(self.one(&RetiredIdKey { id })?.is_some())
     }
 
     /// Iterates over all users, ordered by id.

@@ -7,7 +7,9 @@ use skep_placement::ids::{EntryId, Stamp};
 
 use super::{recycle, version};
 use crate::command::files::{move_entry, note};
-use crate::keys::{CurrentKey, HistoryHorizonKey, LimitsKey, ReapKey};
+use crate::keys::{
+    CurrentKey, Descending, HistoryHorizonKey, HistoryKey, LimitsKey, ReapKey, TerminatedName,
+};
 use crate::level::Level;
 use crate::state::access::reach;
 use crate::state::access::reach::origin::{self, BinOrigin};
@@ -16,6 +18,7 @@ use crate::state::files::tree::{self, Parents, Target};
 use crate::state::files::{entry, lock};
 use crate::state::past::last_place::LastPlace;
 use crate::state::past::{bin_role, hidden_version};
+use crate::state::read;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take_saturating};
@@ -196,6 +199,7 @@ fn undelete(
     if record.unlinked_at != 0 {
         transaction.delete(&ReapKey { since: Stamp(record.unlinked_at), entry });
         located.current.mtime = mtime;
+        located.current.implicit = located.is_folder() && was_implicit(transaction, &record)?;
     }
     if above != folder.chain_with_self() {
         let there = Located { chain: above, ..located.clone() };
@@ -216,6 +220,19 @@ fn undelete(
         None => note::write(transaction, entry, recycle::NOTE, None)?,
     }
     reach::check_arrival(transaction, &back, None)
+}
+
+/// Returns true if a deleted folder existed only for the S3 keys that led through it.
+fn was_implicit(transaction: &Transaction<'_>, folder: &ByIdRecord) -> Result<bool, StateError> {
+    if transaction.level() < Level::FOUR {
+        return Ok(false);
+    }
+    let key = HistoryKey {
+        parent: read::stored_id(&folder.parent, "a parent id")?,
+        name: TerminatedName(folder.name.clone()),
+        until: Descending(folder.unlinked_at),
+    };
+    Ok(transaction.get(&key)?.and_then(|row| row.was).is_some_and(|was| was.implicit))
 }
 
 fn outdated() -> Stop {

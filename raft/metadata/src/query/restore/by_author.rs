@@ -3,13 +3,14 @@
 //! present state alone. So an undo keeps only a cursor, and any page can be planned again.
 //!
 //! Invariants:
-//! - No step changes an entry whose latest change is somebody else's.
+//! - No step changes an entry whose present state is somebody else's work.
 //! - No step deletes permanently, or leaves the root of a workspace.
 //! - Only an unrestricted scope reports an entry that the caller may not read.
 
 mod authors;
 mod goals;
 mod obstacles;
+mod rewinding;
 mod scopes;
 mod steps;
 mod timeline;
@@ -143,6 +144,15 @@ impl UndoPlanner<'_> {
         let Some((change, last)) = change.zip(LastPlace::of(self.state, entry)?) else {
             return Ok(PageFlow::GoOn);
         };
+        // Looking through an undo walks the whole run, which must not happen for each change.
+        if change.by == ChangedBy::Author
+            && !rewinding::may_have_made(record, &last)
+            && self.timeline.has_later_run(entry, &change)?
+        {
+            return Ok(PageFlow::GoOn);
+        } else if self.query.pass() == UndoPass::Bins {
+            return self.refill_bin(&last, &change);
+        }
         let is_return = self.query.pass() == UndoPass::Returns;
         if change.by != ChangedBy::Author {
             let place = change.to.iter().chain(&change.from).find(|it| it.is_in_tree());
@@ -169,7 +179,12 @@ impl UndoPlanner<'_> {
     fn plan_entry(&mut self, last: &LastPlace) -> Result<PageFlow, StateError> {
         let is_return = self.query.pass() == UndoPass::Returns;
         match self.goal(last)? {
-            Goal::Return(former) if is_return => return self.plan_return(last, &former),
+            Goal::Return(former) if is_return => {
+                if self.query.is_preview || !former.fills_bin(self.state, last)? {
+                    return self.plan_return(last, &former);
+                }
+                self.page.has_deferred = true;
+            }
             Goal::Unknown(obstacle) if is_return => self.skip(last, None, obstacle)?,
             Goal::Absent { since, .. } if !last.is_deleted() => {
                 if let Some(root) = self.scopes.for_removal(last)? {
@@ -188,6 +203,21 @@ impl UndoPlanner<'_> {
                 }
             }
             Goal::Stay | Goal::Return(_) | Goal::Unknown(_) | Goal::Absent { .. } => {}
+        }
+        Ok(PageFlow::GoOn)
+    }
+
+    /// Plans a return that [`Self::plan_entry`] has deferred.
+    fn refill_bin(
+        &mut self,
+        last: &LastPlace,
+        change: &EntryChange,
+    ) -> Result<PageFlow, StateError> {
+        if self.timeline.latest(last)?.is_some_and(|latest| latest.stamp == change.stamp)
+            && let Goal::Return(former) = self.goal(last)?
+            && former.fills_bin(self.state, last)?
+        {
+            return self.plan_return(last, &former);
         }
         Ok(PageFlow::GoOn)
     }

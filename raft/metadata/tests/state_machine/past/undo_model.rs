@@ -78,7 +78,7 @@ fn plan(group: &mut Group, asked: &UndoQuery) -> (UndoPage, What) {
     (page, What::Batch(TreeBatch { steps }))
 }
 
-/// Runs both passes, and returns the conflicts by name. Every third checkpoint is lost.
+/// Runs all passes, and returns the conflicts by name. Every third checkpoint is lost.
 fn undo(group: &mut Group, asked: &UndoQuery, job: u8) -> BTreeMap<String, UndoObstacle> {
     let mut asked = asked.clone();
     let mut conflicts = BTreeMap::new();
@@ -94,7 +94,8 @@ fn undo(group: &mut Group, asked: &UndoQuery, job: u8) -> BTreeMap<String, UndoO
             asked.cursor = page.next;
             match (page.next, asked.pass()) {
                 (Some(_), _) => {}
-                (None, UndoPass::Returns) => asked.set_pass(UndoPass::Removals),
+                (None, UndoPass::Returns) => asked.set_pass(UndoPass::Bins),
+                (None, UndoPass::Bins) => asked.set_pass(UndoPass::Removals),
                 (None, _) => return conflicts,
             }
         }
@@ -221,10 +222,58 @@ fn an_accident_is_undone_whole_and_so_is_the_undo() {
             assert_eq!(undo(&mut group, &asked, job), BTreeMap::new(), "{damage}");
             assert_eq!(living(&group), before, "{damage}");
         }
-        undo(&mut group, &UndoQuery { credential: by_undo(1).credential, ..asked }, 3);
+        undo(&mut group, &UndoQuery { credential: by_undo(1).credential, ..asked.clone() }, 3);
         assert_eq!(living(&group), damaged, "{damage}");
+        assert_eq!(undo(&mut group, &asked, 4), BTreeMap::new(), "{damage}");
+        assert_eq!(living(&group), before, "{damage}");
         group.check();
     }
+}
+
+#[test]
+fn an_undo_can_follow_one_for_a_later_time_or_another_author() {
+    for (later, author) in [
+        ("mv /x /x.locked, rm /y", ANA),
+        ("destroy /x, put /y", ANA),
+        ("put /x, rm /y", 3),
+        ("mv /x /t, mv /y /x, mv /t /y", 3),
+    ] {
+        let (mut group, asked) = scene("put /x, put /y");
+        let before = living(&group);
+        play(&mut group, "put /x, put /y", &by(ANA));
+        let since = group.next_stamp();
+        play(&mut group, later, &by(author));
+        let first = UndoQuery { since, user: vec![author; 16].into(), ..asked.clone() };
+        assert_eq!(undo(&mut group, &first, 1), BTreeMap::new(), "{later}");
+        assert_ne!(living(&group), before, "{later}");
+        assert_eq!(undo(&mut group, &asked, 2), BTreeMap::new(), "{later}");
+        assert_eq!(living(&group), before, "{later}");
+        group.check();
+    }
+}
+
+#[test]
+fn a_colleagues_work_that_an_undo_has_brought_back_stays() {
+    let (mut group, asked) = scene("put /x");
+    play(&mut group, "put /x", &by(ANA));
+    play(&mut group, "put /x", &by(BOB));
+    let by_bob = living(&group);
+    play(&mut group, "put /x", &by(3));
+    undo(&mut group, &UndoQuery { user: vec![3; 16].into(), ..asked.clone() }, 1);
+    let conflict = BTreeMap::from([("x".to_owned(), UndoObstacle::ChangedLater)]);
+    assert_eq!(undo(&mut group, &asked, 2), conflict);
+    assert_eq!(living(&group), by_bob);
+}
+
+#[test]
+fn bins_are_refilled_after_all_other_returns() {
+    let (mut group, asked) = scene("put /x, put /old, rm /old");
+    play(&mut group, "put /x, destroy /recycle_bin/old", &by(ANA));
+    let (page, _) = plan(&mut group, &asked);
+    let names: Vec<_> = page.steps.iter().flat_map(|it| it.path.clone().unwrap().names).collect();
+    assert!(names == ["x"] && page.has_deferred, "{page:?}");
+    assert_eq!(undo(&mut group, &asked, 1), BTreeMap::new());
+    assert!(entries(&group).contains_key("recycle_bin/old"));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use skep_placement::ids::EntryId;
 
 use super::UndoPlanner;
+use super::rewinding::EntryShape;
 use super::timeline::{ChangedBy, EntryChange, FormerState};
 use crate::keys::{ByIdKey, Descending, VersionKey};
 use crate::query::past;
@@ -68,6 +69,15 @@ impl FormerState {
         Ok(both.is_none_or(|(was, is)| was.content != is.content))
     }
 
+    /// Returns true if the return brings back a purged recycle bin, or a purged member of one.
+    pub(super) fn fills_bin(
+        &self,
+        state: &dyn ReadState,
+        last: &LastPlace,
+    ) -> Result<bool, StateError> {
+        Ok(last.located.place.is_none() && (is_bin(last) || self.is_in_bin(state)?))
+    }
+
     pub(super) fn is_in_bin(&self, state: &dyn ReadState) -> Result<bool, StateError> {
         Ok(read::get(state, &ByIdKey { entry: self.place.parent() })?.is_some_and(|it| it.is_bin()))
     }
@@ -113,6 +123,8 @@ impl UndoPlanner<'_> {
                 }
                 None => self.timeline.deletion_before(entry, &change)?,
             };
+            let shape = EntryShape::of_former(self.state, former.as_deref())?;
+            let previous = self.timeline.maker(entry, previous, &shape)?;
             if let Some(previous) = previous.filter(|it| it.by == ChangedBy::Author) {
                 change = previous;
                 continue;

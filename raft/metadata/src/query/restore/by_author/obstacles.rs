@@ -7,6 +7,7 @@ use super::goals::{Goal, Holdings, is_deleted_itself};
 use super::scopes::ScopeRoot;
 use super::timeline::{ChangedBy, FeedPlace, FormerState};
 use crate::keys::CurrentKey;
+use crate::query::past;
 use crate::query::restore::{id_of, missing};
 use crate::state::past::hidden_version::is_missing;
 use crate::state::past::last_place::LastPlace;
@@ -74,11 +75,28 @@ impl UndoPlanner<'_> {
         for &folder in last.above.iter().filter(|_| last.is_deleted()) {
             if let Some(folder) = LastPlace::of(self.state, folder)?.filter(is_deleted_itself)
                 && self.timeline.latest(&folder)?.is_none_or(|it| it.by != ChangedBy::Author)
+                && self.before_vanishing(&folder)?.is_none()
             {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    /// Returns the last state of an implicit folder that went with its last key. Whoever deleted
+    /// that key has not meant the folder.
+    fn before_vanishing(
+        &mut self,
+        folder: &LastPlace,
+    ) -> Result<Option<Box<FormerState>>, StateError> {
+        let entry = folder.located.entry;
+        if folder.located.place.is_some()
+            || past::members(self.state, entry, "", 0).next().is_some()
+        {
+            return Ok(None);
+        }
+        let Some(deletion) = self.timeline.at(entry, folder.unlinked_at)? else { return Ok(None) };
+        Ok(self.timeline.before(&deletion)?.filter(|former| former.was.implicit))
     }
 
     fn lacks_content(&self, last: &LastPlace, former: &FormerState) -> Result<bool, StateError> {
@@ -111,7 +129,8 @@ impl UndoPlanner<'_> {
             let former = match self.goal(&last)? {
                 Goal::Return(former) => former.is_elsewhere(&last).then_some(former),
                 Goal::Absent { alive, .. } => alive.filter(|_| is_deleted_itself(&last)),
-                Goal::Stay | Goal::Unknown(_) => None,
+                Goal::Stay => self.before_vanishing(&last)?,
+                Goal::Unknown(_) => None,
             };
             if let Some(former) = former.filter(|_| depth < limits::UNDO_LOOK_AHEAD)
                 && let Ok(cleared) = self.clear(&last, &former, depth + 1)?

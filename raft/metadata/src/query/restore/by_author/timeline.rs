@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use skep_placement::ids::EntryId;
 
+use super::rewinding::EntryShape;
 use crate::keys::{ChangeKey, Descending, HistoryKey, TerminatedName};
 use crate::state::past::last_place::LastPlace;
 use crate::state::{limits, read};
@@ -97,7 +98,7 @@ pub(super) fn is_selected(query: &UndoQuery, record: &ChangeRecord) -> bool {
 }
 
 pub(super) struct Timeline<'a> {
-    state: &'a dyn ReadState,
+    pub(super) state: &'a dyn ReadState,
     query: &'a UndoQuery,
     /// The changes of whole log entries.
     changes: BTreeMap<(u64, EntryId), EntryChange>,
@@ -236,8 +237,8 @@ impl<'a> Timeline<'a> {
         Ok(None)
     }
 
-    /// Returns an entry's latest change. It passes over an expiry, and over the rename with which
-    /// an undo has freed its name, since neither is anybody's work.
+    /// Returns an entry's latest change. It passes over an expiry, the rename with which an undo
+    /// has freed its name, and the returns of undos, since none of them is anybody's work.
     pub(super) fn latest(&mut self, last: &LastPlace) -> Result<Option<EntryChange>, StateError> {
         let entry = last.located.entry;
         let Some(change) = self.at(entry, last.located.current.changed_at)? else {
@@ -249,9 +250,10 @@ impl<'a> Timeline<'a> {
             || (change.by == ChangedBy::Undo && is_set_aside))
             && let Some(former) = self.before(&change)?
         {
-            return self.at(entry, former.was.changed_at);
+            let earlier = self.at(entry, former.was.changed_at)?;
+            return self.maker(entry, earlier, &EntryShape::of_former(self.state, Some(&*former))?);
         }
-        Ok(Some(change))
+        self.maker(entry, Some(change), &EntryShape::of_last(last))
     }
 
     /// Returns true if the author has changed the entry again after `change`.
