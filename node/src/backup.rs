@@ -16,6 +16,7 @@ pub(crate) mod offline;
 pub(crate) mod offsite;
 pub(crate) mod prepare;
 pub(crate) mod restore;
+pub(crate) mod unfinished_restore;
 
 use std::path::PathBuf;
 

@@ -46,6 +46,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::admin_rpc::AdminService;
 use crate::backup::lost_data_folder::LostDataFolder;
+use crate::backup::unfinished_restore;
 use crate::config::{Config, LaterConfig, MemoryPlan};
 use crate::identity::{DataFolder, MembershipStage, StoredIdentity, require_member};
 use crate::join::secret::JoinSecret;
@@ -132,6 +133,7 @@ struct NodeBase {
 impl NodeBase {
     /// Loads the identity, master key and certificate, and checks that they belong together.
     fn of(config: Config, later: LaterConfig) -> Result<Self, NodeStartError> {
+        unfinished_restore::check(&config.node.data_dir).map_err(NodeStartError::Refused)?;
         LostDataFolder::check(&config).map_err(NodeStartError::Refused)?;
         // Check this first, so that an uninitialised node is not reported as missing its key.
         let member = require_member(&config.node.data_dir)?;

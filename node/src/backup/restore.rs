@@ -115,6 +115,7 @@ impl StagedRestore {
         replace_folder(&built, &metadata)
             .and_then(|()| durable_file::sync_folder(self.folder.path()))
             .map_err(FileError::at("replace", &metadata))?;
+        super::unfinished_restore::end(self.folder.path())?;
         remove_folder(&backup.inventories())
     }
 }

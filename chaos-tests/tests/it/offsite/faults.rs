@@ -45,6 +45,8 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     site.assert_extracted("out/large.~1~", 5_000_000);
     site.refuses("backup extract to --to out --sheet sheet", "is not empty");
     site.run("restore-cluster --from to --sheet sheet --yes");
+    site.refuses("restore-cluster --from to --sheet sheet --new-key --yes", "an earlier restore");
+    an_interrupted_restore_must_be_repeated(&site);
     site.cluster.start(site.first).await;
     assert!(site.run("status --json").contains("the restore is unfinished"));
     assert!(site.json("backup status")["schedule"].is_null());
@@ -53,6 +55,17 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     assert!(restored.unwrap().unwrap() == contents(300_000), "the restored file differs");
     assert!(!site.run("status").contains("is paused"));
     site.run("debug check");
+}
+
+fn an_interrupted_restore_must_be_repeated(site: &BackupSite) {
+    let restore = "restore-cluster --from to --sheet sheet --yes";
+    // A file in place of its scratch folder stops the restore after it has written the identity.
+    let obstacle = site.cluster.folder(site.first).join("node/restoring");
+    fs::write(&obstacle, "").unwrap();
+    site.refuses(restore, "restoring");
+    site.refuses("node", "repeat `skep restore-cluster --from`");
+    fs::remove_file(obstacle).unwrap();
+    site.run(restore);
 }
 
 fn damage_fails_a_fill_that_can_be_repeated(site: &BackupSite) {

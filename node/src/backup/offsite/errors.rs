@@ -79,6 +79,12 @@ pub(crate) enum OffsiteError {
     NoSuchPath { path: String, known: Vec<String> },
     #[error("{} is not empty, and nothing is ever overwritten; use an empty folder", .0.display())]
     NotEmpty(PathBuf),
+    #[error(
+        "this node holds an earlier restore with another master key. Continue that one, or give \
+         up its data: move {} to a safe place, empty {folders}, and repeat this command",
+        key_file.display()
+    )]
+    OtherRestore { key_file: PathBuf, folders: String },
     #[error(transparent)]
     Backup(#[from] BackupError),
     #[error(transparent)]

@@ -25,14 +25,16 @@ use super::manifest::BackupManifest;
 use super::pages::{decode, is_of_kind};
 use super::work_meter::WorkMeter;
 use crate::admin_rpc::wire::BackupPage;
-use crate::backup::BackupError;
 use crate::backup::folder::{BackedUpGroup, Backup};
 use crate::backup::prepare::{MARK, cluster_map, lock_unused, prepare};
 use crate::backup::restore::StagedRestore;
+use crate::backup::{BackupError, unfinished_restore};
 use crate::clock::System;
 use crate::config::Config;
-use crate::device_store::{DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, is_vacant};
-use crate::durable_file::{self, FileError, MODE_PLAIN};
+use crate::device_store::{
+    DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, identity_of, is_vacant,
+};
+use crate::durable_file::{self, FileError};
 
 /// The number of node and device ids that the old cluster may have used after the backup.
 const SKIPPED_IDS: u64 = 1_000;
@@ -49,6 +51,26 @@ pub(crate) fn require_empty(config: &Config) -> Result<(), OffsiteError> {
         }
     }
     Ok(())
+}
+
+/// Fails if an earlier restore has prepared the node for a cluster other than `cluster`, which is
+/// `None` if its id has yet to be drawn.
+pub(crate) fn refuse_other_restore(
+    config: &Config,
+    cluster: Option<ClusterId>,
+) -> Result<(), OffsiteError> {
+    let folder = lock_unused(config)?;
+    let of_node = folder.identity().map_err(BackupError::from)?.map(|it| it.cluster);
+    let paths = || config.devices.iter().map(|device| &device.path);
+    let of_devices = paths().filter_map(|path| Some(identity_of(path).ok()??.cluster));
+    if of_node.into_iter().chain(of_devices).all(|found| Some(found) == cluster) {
+        return Ok(());
+    }
+    let devices: Vec<String> = paths().map(|path| path.display().to_string()).collect();
+    Err(OffsiteError::OtherRestore {
+        key_file: config.node.master_key_file.clone(),
+        folders: format!("{}, {}", folder.path().display(), devices.join(", ")),
+    })
 }
 
 /// The id and the keys of the restored cluster.
@@ -127,7 +149,7 @@ async fn create_devices(
     backup: &Backup,
 ) -> Result<(), BackupError> {
     let folder = lock_unused(config)?;
-    durable_file::write(&folder.path().join(MARK), &[], MODE_PLAIN)?;
+    unfinished_restore::begin(folder.path())?;
     let old = cluster_map(backup)?.cluster()?.unwrap_or_default();
     let node = NodeId(old.next_node + SKIPPED_IDS);
     let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));

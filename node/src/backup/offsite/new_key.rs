@@ -10,8 +10,8 @@ use std::path::Path;
 use skep_placement::ids::ClusterId;
 use zeroize::Zeroizing;
 
-use crate::backup::BackupError;
-use crate::backup::prepare::{MARK, lock_unused};
+use crate::backup::prepare::lock_unused;
+use crate::backup::{BackupError, unfinished_restore};
 use crate::clock::System;
 use crate::config::Config;
 use crate::durable_file::{self, FileError, MODE_PLAIN, MODE_SECRET};
@@ -46,7 +46,7 @@ pub(crate) fn store(config: &Config) -> Result<MasterKey, BackupError> {
         return Ok(key);
     }
     let key = MasterKey::generate(ClusterId(System.new_id()))?;
-    durable_file::write(&folder.path().join(MARK), &[], MODE_PLAIN)?;
+    unfinished_restore::begin(folder.path())?;
     durable_file::write(&folder.path().join(DRAWN_ID), &key.cluster().0, MODE_PLAIN)?;
     key.store(&config.node.master_key_file)?;
     Ok(key)

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::access::{TargetOptions, read_sheet};
 use super::display::moment;
+use crate::backup::BackupError;
 use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::errors::OffsiteError;
 use crate::backup::offsite::first_node::RestoredKeys;
@@ -61,9 +62,7 @@ impl OffsiteRestore<'_> {
         let (summary, meter) = (&manifest.summary, WorkMeter::default());
         let encrypted = self.encrypt || manifest.encrypted;
         first_node::require_empty(config)?;
-        if self.new_key {
-            new_key::drawn_before(config)?;
-        }
+        self.check_key(config, &master)?;
         let work = options.watch(&meter, async {
             let catalog = Catalog::load(&target, &options.scratch_or_temporary(), &meter).await?;
             meter.begin("checking the backup", 0);
@@ -106,6 +105,20 @@ impl OffsiteRestore<'_> {
             output::note("nothing was changed; to proceed, run the command again with --yes");
         }
         Ok(())
+    }
+
+    /// Fails if the key that the cluster will get does not fit what the node already holds.
+    fn check_key(&self, config: &Config, of_backup: &MasterKey) -> Result<(), OffsiteError> {
+        if !self.new_key {
+            return first_node::refuse_other_restore(config, Some(of_backup.cluster()));
+        }
+        match new_key::drawn_before(config) {
+            Err(error @ BackupError::KeyInPlace(_)) => {
+                first_node::refuse_other_restore(config, None)?;
+                Err(error.into())
+            }
+            drawn => first_node::refuse_other_restore(config, drawn?.map(|key| key.cluster())),
+        }
     }
 
     /// Stores and returns the master key of the restored cluster.
