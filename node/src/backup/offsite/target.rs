@@ -88,12 +88,18 @@ impl BackupTarget {
     async fn check_label(&self, master: &MasterKey, if_new: IfNew) -> Result<(), OffsiteError> {
         let (cluster, key) = (master.cluster().to_string(), self.key.fingerprint());
         let own = TargetLabel { format: FORMAT, cluster, key };
-        let Some(text) = self.read(LABEL, None, Some).await? else {
-            return self.adopt(&own, if_new).await;
-        };
-        let found = serde_json::from_slice::<TargetLabel>(&text).ok();
+        let mut others = Vec::new();
+        for _answer in 0..ANSWERS_NEEDED {
+            let Some(text) = Box::pin(self.get(LABEL)).await? else { continue };
+            match serde_json::from_slice::<TargetLabel>(&text).ok() {
+                Some(found) if found == own => return Ok(()),
+                other => others.push(other),
+            }
+        }
+        let was_missing = others.len() < ANSWERS_NEEDED;
+        let found = others.into_iter().flatten().next_back();
         match found {
-            Some(found) if found == own => Ok(()),
+            None if was_missing => self.adopt(&own, if_new).await,
             Some(found) if found.format > FORMAT => Err(OffsiteError::Format(found.format)),
             Some(found) if found.key != own.key && !self.has_own_backup().await? => {
                 Err(OffsiteError::WrongKey { key: master.cluster(), target: found.cluster })

@@ -1,6 +1,7 @@
 //! Checks that the packs of a target are intact, and that its backups lack nothing.
 
 use std::iter;
+use std::path::Path;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -13,7 +14,7 @@ use super::limits::REQUESTS_MAX;
 use super::manifest::{BackupManifest, ListedBackup, ManifestPage};
 use super::pack::{self, Pack};
 use super::pages;
-use super::target::DAMAGED;
+use super::target::{BackupTarget, DAMAGED};
 use super::work_meter::WorkMeter;
 use crate::clock::System;
 
@@ -46,6 +47,28 @@ struct CheckedPack {
     pack: Pack,
     is_read: bool,
     is_damaged: bool,
+}
+
+/// Like [`verify`], but loads the catalog. An incomplete listing looks like damage, so the check
+/// is repeated if a second listing shows more.
+pub(crate) async fn verify_target(
+    target: &BackupTarget,
+    scratch: &Path,
+    backups: &[ListedBackup],
+    percent: u8,
+    meter: &WorkMeter,
+) -> Result<Verification, OffsiteError> {
+    let mut catalog = Box::pin(Catalog::load(target, scratch, meter)).await?;
+    let found = Box::pin(verify(&mut catalog, backups, percent, meter)).await?;
+    if found.backups.iter().all(BackupCondition::is_intact) {
+        return Ok(found);
+    }
+    drop(catalog);
+    let mut catalog = Box::pin(Catalog::load(target, scratch, meter)).await?;
+    if catalog.stored_bytes <= found.stored_bytes {
+        return Ok(found);
+    }
+    Box::pin(verify(&mut catalog, backups, percent, meter)).await
 }
 
 /// Reads a random `percent` of the packs, and checks `backups`. They must have been listed before

@@ -10,7 +10,7 @@ use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::errors::OffsiteError;
 use crate::backup::offsite::extract::Extraction;
 use crate::backup::offsite::manifest::{BackupManifest, ListedBackup};
-use crate::backup::offsite::verify::{BackupCondition, Verification, verify};
+use crate::backup::offsite::verify::{BackupCondition, Verification, verify_target};
 use crate::backup::offsite::work_meter::WorkMeter;
 use crate::cli::errors::CliError;
 use crate::cli::output;
@@ -51,9 +51,8 @@ impl VerifyArguments {
             return Err(OffsiteError::NoBackup.into());
         }
         let work = options.watch(&meter, async {
-            let mut catalog =
-                Catalog::load(&target, &options.scratch_or_temporary(), &meter).await?;
-            Ok(verify(&mut catalog, &backups, self.sample, &meter).await?)
+            let scratch = options.scratch_or_temporary();
+            Ok(verify_target(&target, &scratch, &backups, self.sample, &meter).await?)
         });
         let found = work.await?;
         options.print(&found, || show_verification(&found));

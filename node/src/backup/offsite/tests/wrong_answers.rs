@@ -22,7 +22,7 @@ use crate::backup::offsite::pack::{self, PackWriter};
 use crate::backup::offsite::prune::PrunePlan;
 use crate::backup::offsite::retention::BackupRetention;
 use crate::backup::offsite::target::BACKUPS;
-use crate::backup::offsite::verify::verify;
+use crate::backup::offsite::verify::{verify, verify_target};
 
 const ANSWERS: [WrongAnswer; 6] =
     [ProxyNotFound, MaintenancePage, Blank, Cut, OtherBucket, Altered];
@@ -195,6 +195,21 @@ async fn an_object_is_found_despite_an_outage_or_one_denial() {
         bucket.plan(Some(fault(answer, "", 0..count)));
         assert_eq!(site.target.names(BACKUPS).await.unwrap(), [id.as_str()], "{answer:?}");
     }
+}
+
+#[tokio::test]
+async fn one_wrong_answer_does_not_look_like_damage() {
+    let bucket = three_backups().await;
+    for answer in ANSWERS {
+        bucket.plan(Some(fault(answer, "skep-backup-target.json", 0..1)));
+        assert!(bucket.open().await.is_ok(), "{answer:?}");
+    }
+    let site = bucket.open().await.unwrap();
+    let backups = BackupManifest::list(&site.target).await.unwrap();
+    bucket.plan(Some(fault(OtherBucket, "?list-type=2&prefix=packs", 0..1)));
+    let found = verify_target(&site.target, site.folder.path(), &backups, 100, &site.meter);
+    let found = Box::pin(found).await.unwrap();
+    assert!(found.backups.iter().all(|backup| backup.is_intact()), "{found:?}");
 }
 
 #[tokio::test]
