@@ -69,9 +69,7 @@ impl ActionRequest<'_> {
             )));
         }
         if node.state() == NodeState::Removed && !node.awaits_successor() {
-            let mut repeated = self.abandon_node(&node).await?;
-            repeated.message += ", and no profile is kept for it";
-            return Ok(repeated);
+            return self.abandon_without_successor(&node).await;
         }
         if self.node_responds(&node).await {
             return Err(conflict(format!(
@@ -80,7 +78,11 @@ impl ActionRequest<'_> {
                 title(&node)
             )));
         }
-        let removal = self.abandon(node.id, &self.devices_on(&node)?).await?;
+        let devices = self.devices_on(&node)?;
+        if devices.is_empty() && node.state() != NodeState::Removed {
+            return self.abandon_without_successor(&node).await;
+        }
+        let removal = self.abandon(node.id, &devices).await?;
         let removal = meta::Removal { awaits_successor: true, ..removal };
         let message = format!(
             "{} is declared lost, and its name is free; the profiles are kept until a new node has \
@@ -103,6 +105,16 @@ impl ActionRequest<'_> {
             message += "; the profiles are no longer kept for its successor";
         }
         Ok(prepared(What::ForgetNode(meta::ForgetNode { node: node.id }), message))
+    }
+
+    /// Replaces a node that has no place to keep.
+    async fn abandon_without_successor(
+        &self,
+        node: &meta::NodeRecord,
+    ) -> Result<PreparedAction, Failure> {
+        let mut action = self.abandon_node(node).await?;
+        action.message += ", and no profile is kept for it";
+        Ok(action)
     }
 
     async fn abandon_node(&self, node: &meta::NodeRecord) -> Result<PreparedAction, Failure> {

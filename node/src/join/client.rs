@@ -77,6 +77,7 @@ pub async fn join(config: &Config, token: &JoinToken) -> Result<StoredIdentity, 
         return Ok(found);
     }
     folder.check_vacant()?;
+    check_key_file(&config.node.master_key_file, token.cluster)?;
     let key = load_or_create_key(folder.path())?;
     let request = JoinRequest {
         secret: token.secret.to_vec().into(),
@@ -91,6 +92,18 @@ pub async fn join(config: &Config, token: &JoinToken) -> Result<StoredIdentity, 
     };
     let reply = ask(token, &request).await?;
     store_reply(config, &folder, token, &reply, Zeroizing::new(key.serialize_der()))
+}
+
+/// Fails if the cluster's key could not be stored. This must be known before the cluster is asked,
+/// because it would keep a member that never starts.
+fn check_key_file(path: &Path, cluster: ClusterId) -> Result<(), MasterKeyError> {
+    match MasterKey::load(path) {
+        Ok(there) if there.cluster() != cluster => {
+            Err(MasterKeyError::Exists { path: path.to_owned() })
+        }
+        Ok(_) | Err(MasterKeyError::Missing { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Derives a token from the join secret, with the help of the first seed that has the same one.

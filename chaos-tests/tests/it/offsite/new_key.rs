@@ -60,8 +60,18 @@ async fn everything_returns_and_the_old_key_is_shut_out() {
     let join = format!("join --seed {seed}");
     site.refuses(&join, "has another join secret");
     fs::copy(site.path("n2/secret"), site.path("n3/secret")).unwrap();
+    site.run("key import --sheet sheet");
+    site.refuses(&join, "will not be overwritten");
+    assert!(!site.cluster.status(1).unwrap()["nodes"].to_string().contains("\"n3\""));
+    fs::remove_file(site.path("n3/master.key")).unwrap();
     site.run(&join);
     assert_eq!(site.run("key export"), fs::read_to_string(site.path("new-sheet")).unwrap());
+
+    // The new node has never started, so it has no device.
+    site.first = 1;
+    let replace = "node replace n3 --yes";
+    let answer = wait_for("a replacement", LIMIT, async || site.attempt(replace)).await;
+    assert!(answer.contains("no profile is kept"), "{answer}");
 }
 
 /// Restores twice, saves the sheet as `new-sheet`, and returns the list of exposed secrets.
