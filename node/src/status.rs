@@ -37,6 +37,7 @@ use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, ClusterId, GroupId, NodeId};
 use skep_placement::profile::Profile;
 use skep_raft::consensus::VoterTargets;
+use skep_raft::errors::REMOVED;
 use skep_raft::handle::Metadata;
 use skep_raft::wire::raft::v1::metadata_client::MetadataClient;
 use skep_raft::wire::raft::v1::{Envelope, GroupStatusRequest, ReplicaStatus};
@@ -52,6 +53,9 @@ use rows::{
     awaiting_collection, clock_warning, counted_row, datasource_row, device_row, group_row,
     is_below_profile, job_row, node_row, pool_row,
 };
+
+/// The warning of a node that the others refuse. The rest of its status is out of date.
+pub(crate) const NODE_REMOVED: &str = "this node was removed from the cluster; shut it down";
 
 /// The timeout for a response from a node or group.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -106,6 +110,12 @@ fn warn_about_replicas(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
     status.warnings.extend(divergence::diverged(replicas));
 }
 
+/// Returns true if both views have the same nodes, devices and datasources.
+fn has_same_parts(current: &SystemView, local: &SystemView) -> bool {
+    let parts = |view: &SystemView| (view.nodes(), view.devices(), view.datasources());
+    parts(current) == parts(local)
+}
+
 impl StatusSource {
     /// Collects the current status of the cluster.
     pub async fn gather(&self) -> ClusterStatus {
@@ -113,15 +123,16 @@ impl StatusSource {
         let is_mapped = system.index().is_ok_and(|index| index <= self.maps.current().index)
             || self.maps.refresh(&self.metadata).is_ok();
         let map = self.maps.current();
-        let (replicas, counted, quotas, reports, overlaps, buckets, is_fresh) = tokio::join!(
+        let (replicas, counted, quotas, reports, overlaps, buckets, current_system) = tokio::join!(
             self.replicas(&map),
             self.counted(&map),
             self.quotas(&system),
             self.node_reports(&map),
             overlaps::warnings(&self.metadata, &system),
             bucket_findings(&self.metadata, &system, RESPONSE_TIMEOUT),
-            self.is_fresh(&system)
+            self.metadata.system(Instant::now() + RESPONSE_TIMEOUT)
         );
+        let is_fresh = current_system.as_ref().is_ok_and(|it| has_same_parts(it, &system));
         let current = voters::current_replicas(&system.groups().unwrap_or_default(), &replicas);
         let mut status =
             self.local_status(&map, &system, &replicas, &current).unwrap_or_else(|error| {
@@ -177,6 +188,9 @@ impl StatusSource {
         status.settled &= status.full_redundancy;
         parts::advise(&mut status, &system);
         margin::add_to(&mut status, &current);
+        if current_system.is_err_and(|error| error.to_string().contains(REMOVED)) {
+            status.warnings.insert(0, NODE_REMOVED.to_owned());
+        }
         status
     }
 
@@ -187,14 +201,6 @@ impl StatusSource {
             None => "has no quorum now: it cannot be read or written",
         };
         format!("datasource {datasource} {why}")
-    }
-
-    /// Returns true if `view` has the same nodes, devices and datasources as a linearizable read of
-    /// the system group.
-    async fn is_fresh(&self, view: &SystemView) -> bool {
-        let parts = |view: &SystemView| (view.nodes(), view.devices(), view.datasources());
-        let current = self.metadata.system(Instant::now() + RESPONSE_TIMEOUT).await;
-        current.is_ok_and(|current| parts(&current) == parts(view))
     }
 
     fn local_status(
@@ -397,7 +403,9 @@ fn warn_about_chunks(status: &mut ClusterStatus, silent_chunks: u64) {
         };
         status.warnings.push(format!("{chunks} for repair or a move"));
     }
-    if silent_chunks > 0 {
+    // The count lags behind the removal or the return of a device.
+    let is_silent = |state: &str| matches!(state, "silent" | "failed");
+    if silent_chunks > 0 && status.devices.iter().any(|device| is_silent(&device.state)) {
         status.warnings.push(format!(
             "{silent_chunks} chunks have shards on devices that do not answer: if the \
              devices are permanently gone, run `skep node remove` or `skep device remove` to \
@@ -420,3 +428,20 @@ fn warn_about_group(status: &mut ClusterStatus, row: &GroupStatus) {
 
 /// A shared [`StatusSource`].
 pub type SharedStatus = Arc<StatusSource>;
+
+#[cfg(test)]
+mod tests {
+    use skep_api::ports::DeviceStatus;
+
+    use super::*;
+
+    #[test]
+    fn a_removal_is_advised_only_while_a_silent_device_is_listed() {
+        for (state, count) in [("silent", 1), ("failed", 1), ("active", 0)] {
+            let device = DeviceStatus { state: state.into(), ..DeviceStatus::default() };
+            let mut status = ClusterStatus { devices: vec![device], ..ClusterStatus::default() };
+            warn_about_chunks(&mut status, 5);
+            assert_eq!(status.warnings.len(), count, "{state}");
+        }
+    }
+}

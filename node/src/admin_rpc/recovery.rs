@@ -1,7 +1,7 @@
 //! `skep recover`: finds the surviving replicas of a group that lost its quorum, and restarts the
 //! group from one of them.
 //!
-//! These calls never read an up-to-date system view, because that needs a quorum. They rely only on
+//! These calls never need an up-to-date system view, because that takes a quorum. They rely only on
 //! the caller's certificate.
 
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_placement::ids::GroupId;
+use skep_raft::errors::REMOVED;
 use skep_raft::handle::Metadata;
 use skep_raft::recovery::{Choice, RecoverError, SurveyPosition};
 use tokio::time::{Instant, sleep};
@@ -18,7 +19,10 @@ use super::AdminService;
 use super::wire::{RecoverGroupReply, RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
 use crate::chunk_io::{TailCheck, TailReport};
 use crate::rpc_server::PeerIdentity;
+use crate::status::NODE_REMOVED;
 
+/// The time limit of the read that a removed node refuses at once.
+const REMOVAL_WAIT_MAX: Duration = Duration::from_millis(100);
 /// How long `check_tail` waits for this node to open its devices.
 const START_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The polling interval of that wait.
@@ -35,16 +39,24 @@ pub(super) async fn survey_group(
     admit(&request, "survey_group")?;
     let group = group_of(metadata, &request.get_ref().group)?;
     let survey = metadata.survey(group).await;
-    let (refusal, losses) = (survey.refusal().unwrap_or_default(), survey.losses());
+    let refusal = refusal_as_removed(metadata).await.or_else(|| survey.refusal());
+    let losses = survey.losses();
     let mut found =
         serde_json::to_value(&survey).map_err(|error| Status::internal(error.to_string()))?;
-    found["refusal"] = json!(survey.refusal());
+    found["refusal"] = json!(refusal);
     found["losses"] = json!(losses);
     for node in found["nodes"].as_array_mut().into_iter().flatten() {
         let id = node["node"].as_u64().unwrap_or_default();
         node["name"] = Value::from(name_of(metadata, id));
     }
-    Ok(SurveyGroupReply { json: found.to_string(), refusal, losses })
+    Ok(SurveyGroupReply { json: found.to_string(), refusal: refusal.unwrap_or_default(), losses })
+}
+
+/// Refuses a node that a peer has called removed. It serves nothing until it restarts, so it could
+/// not use a recovered group anyway.
+async fn refusal_as_removed(metadata: &Metadata) -> Option<String> {
+    let error = metadata.system(Instant::now() + REMOVAL_WAIT_MAX).await.err()?;
+    error.to_string().contains(REMOVED).then(|| NODE_REMOVED.to_owned())
 }
 
 /// Restarts a group from one replica.

@@ -5,6 +5,7 @@
 
 use skep_api::ports::{ClusterStatus, WarningCause};
 
+use super::NODE_REMOVED;
 use super::verdict::StatusVerdict;
 
 /// The number of similar faults that a cause spells out.
@@ -99,6 +100,8 @@ pub(crate) fn of_status(status: &ClusterStatus, now_seconds: u64) -> Vec<Warning
 
 /// Returns the causes in the order of their first faults, but a shortage of room last.
 pub(crate) fn of<'a>(faults: &[&'a str]) -> Vec<FaultCause<'a>> {
+    // No member answers a removed node, so it cannot judge the cluster.
+    let faults: &[&'a str] = if faults.contains(&NODE_REMOVED) { &[NODE_REMOVED] } else { faults };
     let is_present = |words: &&str| faults.iter().any(|fault| says(fault, words));
     let explained: Vec<&str> = CONSEQUENCES
         .iter()
@@ -181,6 +184,13 @@ mod tests {
         status.can_fail.now = Some(0);
         let silent = WarningCause::new(&[warnings[1], warnings[3]], Some(NEXT_STEPS[0].1));
         assert_eq!(of_status(&status, 0), [silent, WarningCause::new(&warnings[..1], None)]);
+    }
+
+    #[test]
+    fn the_removal_of_this_node_explains_all_faults() {
+        let faults = ["datasource files has no quorum now", NODE_REMOVED, NO_REDUNDANCY];
+        assert_eq!(texts(&faults), [NODE_REMOVED]);
+        assert_eq!(of(&faults)[0].next_step, None);
     }
 
     #[test]
