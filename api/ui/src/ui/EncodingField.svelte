@@ -7,8 +7,10 @@
     used: string;
     /** The person's choice, or an empty string. */
     chosen: string;
+    /** The choices, unless they are those in which the server reads texts. */
+    offered?: string[];
   }
-  let { used, chosen = $bindable() }: Props = $props();
+  let { used, chosen = $bindable(), offered }: Props = $props();
 
   const OFFERED = [
     'UTF-8',
@@ -22,7 +24,7 @@
   <label class="line wrap small soft">
     {t`Wrong letters? Choose another encoding:`}
     <select class="chip" bind:value={() => chosen || used, (name: string) => (chosen = name)}>
-      {#each new Set([...OFFERED, used]) as name (name)}<option>{name}</option>{/each}
+      {#each new Set([...(offered ?? OFFERED), used]) as name (name)}<option>{name}</option>{/each}
     </select>
   </label>
 {/if}

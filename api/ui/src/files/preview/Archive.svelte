@@ -2,11 +2,13 @@
   import { formatBytes } from '../../core/format';
   import { resource } from '../../core/resource.svelte';
   import { t } from '../../language/language';
+  import EncodingField from '../../ui/EncodingField.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import Pager from '../../ui/Pager.svelte';
   import Table from '../../ui/Table.svelte';
   import { readBytes, readStream } from '../content';
   import { extensionOf, type Item } from '../item';
+  import { decodeNames, NAME_ENCODINGS } from './archive-names';
   import NoPreview from './NoPreview.svelte';
   import { tarMembers } from './tar';
   import { zipMembers } from './zip';
@@ -17,7 +19,16 @@
   const PAGE_SIZE = 100;
 
   let offset = $state(0);
+  let chosen = $state('');
   const members = resource((signal) => (extensionOf(item) === 'zip' ? ofZip : ofTar)(signal));
+  const stored = $derived(members.value?.rows ?? []);
+  const { names, encoding } = $derived(
+    decodeNames(
+      stored.map(({ name }) => name),
+      chosen,
+    ),
+  );
+  const files = $derived(stored.map(({ size }, index) => ({ name: names[index], size })));
 
   async function ofZip(signal: AbortSignal) {
     const tail = await readBytes(item, TAIL_BYTES, signal, Math.max(0, item.size - TAIL_BYTES));
@@ -25,9 +36,9 @@
   }
 
   async function ofTar(signal: AbortSignal) {
-    const stored = await readStream(item, signal);
+    const stream = await readStream(item, signal);
     const isPlain = extensionOf(item) === 'tar';
-    return tarMembers(isPlain ? stored : stored.pipeThrough(new DecompressionStream('gzip')));
+    return tarMembers(isPlain ? stream : stream.pipeThrough(new DecompressionStream('gzip')));
   }
 </script>
 
@@ -37,10 +48,11 @@
       {#if !isComplete}<p class="note is-warn">
           {t`Only the beginning of this archive was read. Download it to see everything.`}
         </p>{/if}
+      <EncodingField used={encoding} offered={NAME_ENCODINGS} bind:chosen />
       <Table
         label={t`Files`}
         columns={[t`Name`, t`Size`]}
-        rows={rows.slice(offset, offset + PAGE_SIZE)}
+        rows={files.slice(offset, offset + PAGE_SIZE)}
       >
         {#snippet cells({ name, size })}<td><bdi>{name}</bdi></td><td>
             {size === undefined ? '–' : formatBytes(size)}

@@ -3,7 +3,6 @@
   import Problem from '../../ui/Problem.svelte';
   import { mayDownload } from '../content';
   import { extensionOf, kindOf, type Item } from '../item';
-  import Archive from './Archive.svelte';
   import CameraFacts from './CameraFacts.svelte';
   import Media from './Media.svelte';
   import Text from './Text.svelte';
@@ -33,6 +32,9 @@
       {onclose}
       bind:encoding
     />{:catch error}<Problem {error} />{/await}
-{:else if mayDownload && /\.(zip|tar|tar\.gz|tgz)$/i.test(item.name)}<Archive {item} />
+{:else if mayDownload && /\.(zip|tar|tar\.gz|tgz)$/i.test(item.name)}
+  {#await import('./Archive.svelte') then { default: Archive }}<Archive
+      {item}
+    />{:catch error}<Problem {error} />{/await}
 {:else}<Text {item} bind:encoding />{/if}
 {#if ['jpg', 'jpeg', 'png', 'webp', 'avif'].includes(extensionOf(item))}<CameraFacts {item} />{/if}

@@ -1,20 +1,27 @@
 // Lists a tar archive (POSIX ustar and pax, and GNU long names). It has no table of contents, so
 // all of it must be read, and a large one is listed only in part.
 
+import type { StoredName } from './archive-names';
+
 const BLOCK_BYTES = 512;
 const READ_BYTES_MAX = 64 << 20;
 const EXTENSION_BYTES_MAX = 1 << 16;
 
 const decoder = new TextDecoder();
 const textOf = (bytes: Uint8Array, from = 0, length = bytes.length) =>
-  decoder.decode(bytes.subarray(from, from + length)).split('\0', 1)[0];
+  decoder.decode(fieldOf(bytes, from, length));
+
+function fieldOf(bytes: Uint8Array, from = 0, length = bytes.length) {
+  const field = bytes.subarray(from, from + length);
+  return field.slice(0, field.includes(0) ? field.indexOf(0) : length);
+}
 
 /** Lists the files. `rows` is `null` if not even the first header can be read. */
 export async function tarMembers(stream: ReadableStream<Uint8Array>) {
   const reader = stream.getReader();
   const take = taker(reader);
-  const rows: { name: string; size: number }[] = [];
-  let longName: string | undefined;
+  const rows: { name: StoredName; size: number }[] = [];
+  let longName: StoredName | undefined;
   try {
     for (let header; (header = await take(BLOCK_BYTES));) {
       if (header.every((byte) => byte === 0)) return { rows, isComplete: true };
@@ -25,8 +32,8 @@ export async function tarMembers(stream: ReadableStream<Uint8Array>) {
       const isExtension = ['L', 'x'].includes(type) && size <= EXTENSION_BYTES_MAX;
       const content = await take(Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES, isExtension);
       if (!content) break;
-      const text = textOf(content);
-      longName = (type === 'L' ? text : /^\d+ path=(.*)$/m.exec(text)?.[1]) || undefined;
+      const name = type === 'L' ? fieldOf(content) : /^\d+ path=(.*)$/m.exec(textOf(content))?.[1];
+      longName = name?.length ? name : undefined;
     }
     return { rows: rows.length > 0 ? rows : null, isComplete: false };
   } finally {
@@ -35,8 +42,9 @@ export async function tarMembers(stream: ReadableStream<Uint8Array>) {
 }
 
 function nameOf(header: Uint8Array) {
-  const prefix = textOf(header, 257, 6) === 'ustar' ? textOf(header, 345, 155) : '';
-  return (prefix && `${prefix}/`) + textOf(header, 0, 100);
+  const prefix = textOf(header, 257, 6) === 'ustar' ? fieldOf(header, 345, 155) : [];
+  const name = fieldOf(header, 0, 100);
+  return prefix.length ? Uint8Array.of(...prefix, '/'.charCodeAt(0), ...name) : name;
 }
 
 /** The sum counts the checksum's own field as spaces. */

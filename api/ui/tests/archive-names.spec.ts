@@ -1,0 +1,80 @@
+// The names in archives, in any encoding. Only the last test needs a browser.
+import { crc32 } from 'node:zlib';
+import { test as withoutCluster } from '@playwright/test';
+import JSZip from 'jszip';
+import { decodeNames } from '../src/files/preview/archive-names';
+import { zipMembers } from '../src/files/preview/zip';
+import { openFolder, preview } from './support/documents';
+import { expect, test } from './support/fixture';
+import { inspect } from './support/inspect';
+
+/** Each sample has an encoding, names with commas between them, and their bytes. */
+const SAMPLES = [
+  ['IBM850', 'Übersicht März.txt', '9a6265727369636874204d84727a2e747874'],
+  ['IBM850', 'Äpfel.txt', '8e7066656c2e747874'],
+  ['IBM850', 'Résumé été.doc,Søknad.pdf', '528273756d82208274822e646f632c539b6b6e61642e706466'],
+  ['IBM852', 'Zażółć gęślą.txt', '5a61bea288862067a9986ca52e747874'],
+  ['IBM852', 'Příloha č. 1.pdf', '50fda16c6f6861209f2e20312e706466'],
+  ['IBM866', 'Отчёт за март.txt', '8ee2e7f1e220a7a020aca0e0e22e747874'],
+  ['IBM737', 'Προσφορά Μαρτίου.txt', '8fa8a6a9ada6a8e1208b98a8abe5a6ac2e747874'],
+  ['windows-1252', 'Übersicht März.txt', 'dc6265727369636874204de4727a2e747874'],
+  ['Shift_JIS', '見積書.xls', '8ca990cf8f912e786c73'],
+  ['Shift_JIS', '資料/ソフト一覧表.txt', '8e9197bf2f835c8374836788ea9797955c2e747874'],
+  ['GBK', '会议记录.doc,说明.txt', 'bbe1d2e9bcc7c2bc2e646f632ccbb5c3f72e747874'],
+  ['Big5', '會議記錄.doc,說明.txt', 'b77cc4b3b04fbffd2e646f632cbba1a9fa2e747874'],
+  ['EUC-KR', '회의록.hwp', 'c8b8c0c7b7cf2e687770'],
+  ['windows-874', 'รายงานการประชุม.doc', 'c3d2c2a7d2b9a1d2c3bbc3d0aad8c12e646f63'],
+];
+
+const latin1 = (text: string) => Buffer.from(text, 'latin1');
+const MARCH_IN_850 = '\x9abersicht M\x84rz.txt';
+
+/** Builds an archive whose member has these bytes as its name, and no UTF-8 flag. */
+function zipWith(stored: string, unicodeName = 'plain') {
+  // JSZip adds the Unicode path field if the name is not ASCII.
+  const encodeFileName = (name: string) => (name ? stored : '');
+  return new JSZip().file(unicodeName, 'x').generateAsync({ type: 'nodebuffer', encodeFileName });
+}
+
+const namesIn = (zip: Buffer) =>
+  zipMembers(new Uint8Array(zip).buffer, zip.length)?.map(({ name }) => name) ?? [];
+
+withoutCluster('the code page of names is guessed, whatever the language of the browser', () => {
+  for (const [encoding, text, hex] of SAMPLES) {
+    const stored = Buffer.from(hex, 'hex').toString('latin1').split(',').map(latin1);
+    for (const language of ['en-US', 'ja', 'pl'])
+      expect.soft(decodeNames(stored, '', [language]).names, encoding).toEqual(text.split(','));
+  }
+});
+
+withoutCluster('the language of the browser decides between equally good guesses', () => {
+  const stored = [Buffer.from('53947a6c659f6d65206465a7699f696b6c69a7692e646f63', 'hex')];
+  expect(decodeNames(stored, '', ['tr-TR']).names).toEqual(['Sözleşme değişikliği.doc']);
+});
+
+withoutCluster('names in Unicode are never guessed', async () => {
+  const mixed = ['東京', Buffer.from('Köln'), Buffer.from('Москва'), latin1(MARCH_IN_850)];
+  expect(decodeNames(mixed, '', []).names).toEqual([
+    '東京',
+    'Köln',
+    'Москва',
+    'Übersicht März.txt',
+  ]);
+  expect(decodeNames(mixed.slice(0, 3), '', []).encoding).toBe('UTF-8');
+
+  const zip = await zipWith('__.txt', '東京.txt');
+  expect(namesIn(zip)).toEqual(['東京.txt']);
+  for (const at of zip.keys()) namesIn(Buffer.from(zip).fill(255, at, at + 1));
+  // The field is stale once its checksum is not that of the name.
+  zip.write('ab', zip.lastIndexOf('__.txt'));
+  expect(decodeNames(namesIn(zip), '', []).names).toEqual(['ab.txt']);
+});
+
+test('a zip from Windows shows its names, and offers other encodings', async ({ page, admin }) => {
+  await openFolder(page, admin, { 'a.zip': await zipWith(MARCH_IN_850) });
+  await preview(page, 'a.zip');
+  await expect(page.getByRole('cell').first()).toHaveText('Übersicht März.txt');
+  await inspect(page, 'zip');
+  await page.getByLabel('Wrong letters').selectOption('IBM866');
+  await expect(page.getByRole('cell').first()).toHaveText('Ъbersicht MДrz.txt');
+});
