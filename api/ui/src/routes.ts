@@ -27,6 +27,7 @@ export async function preloadScreens(isAdmin: boolean) {
     ...wanted.map((name) => screens[name]),
     () => import('./sharing/AddToCellDialog.svelte'),
     () => import('./undo/Undo.svelte'),
+    () => import('./files/preview/readers'),
     () => import('./files/preview/Archive.svelte'),
     () => import('./files/preview/markup'),
     () => import('./files/preview/markdown'),

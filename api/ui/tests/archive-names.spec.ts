@@ -1,5 +1,4 @@
 // The names in archives, in any encoding. Only the last test needs a browser.
-import { crc32 } from 'node:zlib';
 import { test as withoutCluster } from '@playwright/test';
 import JSZip from 'jszip';
 import { decodeNames } from '../src/files/preview/archive-names';

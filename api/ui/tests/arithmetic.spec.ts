@@ -5,6 +5,7 @@ import type { Item } from '../src/files/item';
 import { BY_NAME, sorting } from '../src/files/order';
 import { compareLines } from '../src/files/preview/difference';
 import { readExif } from '../src/files/preview/exif';
+import { ticksIn } from '../src/files/time/ticks';
 import { withExif } from './support/photo';
 
 test('EXIF is read in both byte orders, and damage never throws', () => {
@@ -32,6 +33,19 @@ test('every part of a list of a million lines can be scrolled to', () => {
     expect(view.offsetOf(line) - scrollTop).toBeLessThan(561);
     expect(view.scrollHeight).toBeLessThan(2 ** 24);
   }
+});
+
+test('the rail has labels at round local times', () => {
+  const at = (time: string) => new Date(time).getTime();
+  const ticks = (from: string, to: string, hours: number) =>
+    ticksIn({ from: at(from), to: at(to), gap: hours * 3_600_000 }).map((tick) => tick.at);
+  expect(ticks('2027-01-02T14:17', '2027-01-03T06:03', 4)).toEqual(
+    ['2027-01-02T18:00', '2027-01-03T00:00', '2027-01-03T06:00'].map(at),
+  );
+  expect(ticks('2027-01-02T14:17', '2027-01-02T17:03', 4)).toEqual([at('2027-01-02T15:00')]);
+  expect(ticks('2026-08-20T14:17', '2027-02-03T06:03', 1500)).toEqual(
+    ['2026-10-01T00:00', '2027-01-01T00:00'].map(at),
+  );
 });
 
 test('a comparison contains both texts', () => {

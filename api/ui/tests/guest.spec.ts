@@ -55,6 +55,8 @@ test('a guest gets from the invitation to the first download', async ({ page, ne
   await pick(page, name);
   await submit(page, 'Create cell');
   await expect(names(guest)).toHaveText(['plan.txt']);
+  await expect(guest.locator('.side h2')).toHaveText(['Cells']);
+  await expect(guest.locator('[aria-label="New cell"]')).toHaveCount(0);
   await inspect(guest, 'first-cell');
   await names(guest).click();
   await expect(guest.getByText('three piers')).toBeVisible();

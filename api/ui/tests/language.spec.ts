@@ -13,7 +13,8 @@ test('the page changes its language and its direction', async ({ page, admin }) 
   await expect(page.locator('h1')).toHaveText('Einstellungen');
   await page.goto(`/f/${folder}`);
   await expect(page.getByPlaceholder('2 Elemente filtern')).toBeVisible();
-  await expect(row(page, 'a')).toContainText('1,5 KB');
+  // Numbers follow the browser, which is British.
+  await expect(row(page, 'a')).toContainText('1.5 KB');
 
   await page.evaluate(() => localStorage.setItem('skep.language', '"ar-XB"'));
   await page.reload();

@@ -1,15 +1,15 @@
-// Formats numbers and times in the language of the page's texts. Times are Unix seconds.
+// Formats numbers and times as the browser's region writes them. Times are Unix seconds.
 
-import { isolated, locale, nounFor, t } from '../language/language';
+import { isolated, locale, nounFor, region, t } from '../language/language';
 
 const UNITS = ['B', 'KB', 'MB', 'GB', 'TB', 'PB'];
-const numbers = new Intl.NumberFormat(locale);
+const numbers = new Intl.NumberFormat(region);
 
 function dates(options: Intl.DateTimeFormatOptions) {
   // Creating a format is slow, and the first screen needs few of them.
   let format: Intl.DateTimeFormat;
   return (seconds: number) => {
-    format ??= new Intl.DateTimeFormat(locale, options);
+    format ??= new Intl.DateTimeFormat(region, options);
     const date = new Date(seconds * 1000);
     return Number.isNaN(date.getTime()) ? '–' : format.format(date);
   };
@@ -18,6 +18,12 @@ function dates(options: Intl.DateTimeFormatOptions) {
 export const formatTime = dates({ timeStyle: 'short' });
 export const formatExactTime = dates({ timeStyle: 'medium' });
 export const formatDay = dates({ day: 'numeric', month: 'short' });
+export const formatDayAndTime = dates({
+  day: 'numeric',
+  month: 'short',
+  hour: 'numeric',
+  minute: '2-digit',
+});
 export const formatMonth = dates({ month: 'long', year: 'numeric' });
 export const formatDate = dates({ dateStyle: 'medium' });
 export const formatMoment = dates({ dateStyle: 'medium', timeStyle: 'short' });

@@ -8,6 +8,10 @@ class Route {
   search = $state(location.search);
   parts = $derived(this.path.split('/').filter(Boolean).map(decoded));
   query = $derived(new URLSearchParams(this.search));
+  /** The parts of the path before this one. */
+  earlierParts: string[] = [];
+  /** True if Back or Forward has led to this path. */
+  isRevisited = false;
 }
 
 export const route = new Route();
@@ -20,7 +24,11 @@ function decoded(part: string) {
   }
 }
 
-function update() {
+function update(event?: PopStateEvent) {
+  if (route.path !== location.pathname) {
+    route.earlierParts = route.parts;
+    route.isRevisited = !!event;
+  }
   route.path = location.pathname;
   route.search = location.search;
 }
@@ -28,7 +36,8 @@ function update() {
 addEventListener('popstate', update);
 
 export function navigate(url: string, { replace = false } = {}) {
-  history[replace ? 'replaceState' : 'pushState'](null, '', url);
+  // An entry with a state stands for something that Back closes, which the new address ends too.
+  history[replace || history.state ? 'replaceState' : 'pushState'](null, '', url);
   update();
 }
 

@@ -34,7 +34,7 @@ let timer: number;
 export const tokenListeners = new Set<() => void>();
 
 class Session {
-  user = $state({ id: '', login: '', name: '', admin: false, quotaBytes: 0 });
+  user = $state({ id: '', login: '', name: '', admin: false, isExternal: false, quotaBytes: 0 });
   workspaces = $state.raw<Workspace[]>([]);
   organisation = $state({ name: '', logo: '' });
   /** True while the only node that receives the cookie is offline. */

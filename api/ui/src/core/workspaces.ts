@@ -1,3 +1,4 @@
+import { userPath } from '../people/contacts';
 import { get } from './api';
 import { setNodes } from './nodes.svelte';
 import type { Schema } from './schema';
@@ -33,4 +34,14 @@ export async function refreshWorkspaces() {
   // An unchanged workspace keeps its identity, so that screens that depend on it do not reload.
   const known = new Map(session.workspaces.map((old) => [JSON.stringify(old), old]));
   session.workspaces = workspaces.map((fresh) => known.get(JSON.stringify(fresh)) ?? fresh);
+  session.user.isExternal = await isExternal(start);
+}
+
+/** Asks only for a person without personal files, so that colleagues never wait for the answer. */
+async function isExternal({ Login, IsAdmin, Workspaces }: Schema<'skepStart'>) {
+  if (IsAdmin || Workspaces.some(({ IsPersonal }) => IsPersonal)) return false;
+  return get<Schema<'idmUser'>>(userPath(Login)).then(
+    ({ Attributes }) => Attributes.profile === 'shared',
+    () => session.user.isExternal,
+  );
 }

@@ -12,6 +12,7 @@
   import { dropTarget } from './drag';
   import { locationOf, shortLocationOf, type Item } from './item';
   import ItemList from './list/ItemList.svelte';
+  import { beginVisit } from './list/place';
   import type { Listing } from './listing';
   import type { Order } from './order';
   import type { Paging } from './paging';
@@ -59,6 +60,8 @@
   let list = $state<ItemList>();
   let previewed = $state.raw<Item>();
   let linkedName: string | null = null;
+  const { place, left, child } = beginVisit();
+  let isReturning = !!(left || child);
 
   const isPast = $derived(!!listing?.folder.at);
   const writable = $derived(
@@ -77,6 +80,13 @@
     const item = items.find((item) => item.name === name);
     if (item || !name) linkedName = name;
     if (item) untrack(() => selection.only(item));
+  });
+
+  $effect(() => {
+    if (!isReturning || isLoading || !list) return;
+    isReturning = false;
+    const row = items.find(({ name }) => name === child);
+    void list.returnTo(left?.scrollTop ?? 0, row);
   });
 
   function open(item: Item) {
@@ -149,6 +159,7 @@
       isGrid={preferences.view === 'grid' && !!listing && !isPast}
       onopen={open}
       {onmenu}
+      onmove={(scrollTop) => (place.scrollTop = scrollTop)}
       bind:order
       bind:this={list}
     />

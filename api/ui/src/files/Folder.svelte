@@ -41,6 +41,7 @@
   import { indexOfName, type Paging } from './paging';
   import { panel } from './panel/state.svelte';
   import { expectedItems } from './pending';
+  import { closePanelOnBack, isPhone } from './preview/back';
   import { stepwise } from './stepwise.svelte';
   import { folderHistory } from './time/history.svelte';
   import PastBar from './time/PastBar.svelte';
@@ -95,6 +96,13 @@
     if (event.key === 'Backspace' && !isTyping(event) && parentOf(path))
       navigate(itemUrl(path, at));
   }
+
+  const hideChat = () => (kept.isChatOpen = false);
+
+  // On a phone, the chat would cover the item to which one of its links leads.
+  $effect(() => {
+    if (route.path + route.search) return () => isPhone() && hideChat();
+  });
 
   function toggleChat() {
     kept.isChatOpen = !kept.isChatOpen || !!panel.tab;
@@ -216,7 +224,7 @@
 
   {#snippet aside()}
     {#if workspace.isCell && kept.isChatOpen && !at}
-      <aside class="aside is-kept" aria-label={t`Chat`}>
+      <aside class="aside is-kept" aria-label={t`Chat`} {@attach () => closePanelOnBack(hideChat)}>
         <header class="aside-head">
           <h2 class="grow">{t`Chat`}</h2>
           <IconButton small icon="close" label={t`Hide chat`} onclick={toggleChat} />

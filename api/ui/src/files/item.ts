@@ -1,7 +1,7 @@
 // Files and folders, and their paths. A path begins with the slug of its workspace.
 
 import { plural } from '../core/format';
-import { workspaceOf, type Workspace } from '../core/session.svelte';
+import { session, workspaceOf, type Workspace } from '../core/session.svelte';
 import { t } from '../language/language';
 
 export const RECYCLE_BIN = 'recycle_bin';
@@ -121,8 +121,8 @@ export const kindOf = (item: { name: string; isFolder?: boolean }) =>
 export const iconOfWorkspace = ({ isCell, isPersonal }: Workspace) =>
   isCell ? 'cell' : isPersonal ? 'home' : 'workspace';
 
-/** Only its owner shares the items of a cell. */
+/** Only its owner shares the items of a cell, and external people share nothing. */
 export function canShare({ path, at }: Item) {
   const workspace = workspaceOf(path);
-  return !at && (!workspace?.isCell || workspace.isMine);
+  return !at && !session.user.isExternal && (!workspace?.isCell || workspace.isMine);
 }

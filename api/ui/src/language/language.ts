@@ -21,10 +21,27 @@ const catalogue = await catalogues[`./${wanted}.json`]?.().catch(() => undefined
 const disguise = PSEUDO_LANGUAGES[wanted] ?? String;
 
 export const language = catalogue || wanted in PSEUDO_LANGUAGES ? wanted : 'en';
+/** The locale for words: plurals, lists, and the names of languages and weekdays. */
 export const locale = language.startsWith('en') ? 'en-GB' : language;
+/** The locale for dates and numbers. It is the browser's, whatever the language of the texts. */
+export const region = regionOf(navigator.languages) ?? locale;
 export const isRightToLeft = /^(ar|fa|he|ur)\b/.test(language);
 
 Object.assign(document.documentElement, { lang: language, dir: isRightToLeft ? 'rtl' : 'ltr' });
+
+/** Returns the first valid tag, or a later one that adds a region to its language. */
+function regionOf(tags: readonly string[]) {
+  const valid = tags.flatMap((tag) => {
+    try {
+      return Intl.DateTimeFormat.supportedLocalesOf(tag);
+    } catch {
+      return [];
+    }
+  });
+  return (
+    valid.find((tag) => tag.startsWith(`${valid[0]}-`) && !valid[0].includes('-')) ?? valid.at(0)
+  );
+}
 
 export function setLanguage(tag: string) {
   remember('language', tag);

@@ -26,7 +26,9 @@
         <li>
           <p class="empty grow">
             <Icon name="cell" />
-            {t`There are none yet. Select a file or folder and choose “${t`New cell`}”.`}
+            {session.user.isExternal
+              ? t`What people share with you appears here.`
+              : t`There are none yet. Select a file or folder and choose “${t`Share…`}”.`}
           </p>
         </li>
       {/each}

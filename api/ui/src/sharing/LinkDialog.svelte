@@ -28,7 +28,7 @@
   import { turnOff } from './ending';
   import LinkAddress from './LinkAddress.svelte';
   import OtherAccess from './OtherAccess.svelte';
-  import { downloadsOf, lastName, reread, type Link } from './shares';
+  import { downloadsOf, lastName, reread, verbsOf, type Link } from './shares';
 
   const DAY_SECONDS = 86_400;
   let { item, link: stored, onclose }: { item?: Item; link?: Link; onclose: () => void } = $props();
@@ -83,11 +83,7 @@
     link && password === savedPassword && JSON.stringify(form) === JSON.stringify(formOf(link)),
   );
   const isEdited = $derived(link ? !isSaved : JSON.stringify(form) !== JSON.stringify(blank));
-  const verbs = $derived(
-    Object.keys(VERBS)
-      .filter((key) => form.permissions.includes(key))
-      .map((key) => VERBS[key].toLowerCase()),
-  );
+  const verbs = $derived(verbsOf(form.permissions));
   const inDays = (days: number) => nowSeconds() + days * DAY_SECONDS;
 
   /** A stored end keeps its time of day, so it can be on a day that the limit covers in part. */

@@ -29,9 +29,11 @@
     {#snippet tabs()}<Tabs label={t`Kinds of shares`} tabs={KINDS} bind:value={kind} />{/snippet}
     {#key filter}<ShareList
         {filter}
-        empty={t`There are none yet. Select a file or folder and choose “${
-          kind === 'LINKS' ? t`Public link` : t`New cell`
-        }”.`}
+        empty={session.user.isExternal
+          ? t`There is nothing here yet.`
+          : t`There are none yet. Select a file or folder and choose “${
+              kind === 'LINKS' ? t`Public link…` : t`Share…`
+            }”.`}
       />{/key}
   </Screen>
 </Shell>

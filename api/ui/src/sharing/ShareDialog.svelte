@@ -150,6 +150,9 @@
 
 <Dialog
   title={cell?.Label ?? t`New cell`}
+  subtitle={cell
+    ? undefined
+    : t`A cell is a place for the files that you share with chosen people.`}
   action={!cell ? t`Create cell` : canEdit ? t`Save cell` : undefined}
   disabled={cell ? roots !== firstRoots && !roots.length : !knowsShares && roots.length > 0}
   onsubmit={cell ? update : create}

@@ -2,6 +2,7 @@
   import { liveResource } from '../core/changes.svelte';
   import { openMenu } from '../core/overlays.svelte';
   import { session } from '../core/session.svelte';
+  import { labelOf, trailOf } from '../files/item';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
@@ -11,9 +12,10 @@
   import { commandsOf, openShare } from './commands';
   import PublicBucketRow from './PublicBucketRow.svelte';
   import { resume } from './resuming';
-  import { isLink, listShares, summaryOf } from './shares';
+  import { isLink, listShares, summaryOf, type Cell, type Link } from './shares';
 
   const PAGE_SIZE = 50;
+  const PATHS_MAX = 2;
   let {
     filter,
     empty,
@@ -23,6 +25,15 @@
   const found = liveResource((signal) =>
     listShares({ ...filter, Offset: offset, Limit: PAGE_SIZE }, signal),
   );
+
+  /** Names a share's items, as far as the person can reach them. */
+  function pathsOf({ RootNodes }: Cell | Link) {
+    const paths = RootNodes.flatMap(({ Path }) =>
+      Path ? trailOf(Path).map(labelOf).join(' › ') : [],
+    );
+    const more = paths.length - PATHS_MAX;
+    return [...paths.slice(0, PATHS_MAX), ...(more > 0 ? [t`and ${more} more`] : [])].join(', ');
+  }
 </script>
 
 <Loaded resource={found}>
@@ -38,6 +49,7 @@
           />
           <button class="row-link grow anywhere" onclick={() => openShare(share)}>
             <bdi>{share.Label}</bdi>
+            {#if !filter.NodeUuid}<bdi class="detail">{pathsOf(share)}</bdi>{/if}
             {#if filter.NodeUuid && isAbove(share, [filter.NodeUuid])}<span class="detail">
                 {t`Through a folder above`}
               </span>{/if}

@@ -1,8 +1,7 @@
 <script lang="ts">
   import { liveResource } from '../core/changes.svelte';
   import { openDialog } from '../core/overlays.svelte';
-  import { session } from '../core/session.svelte';
-  import type { Item } from '../files/item';
+  import { canShare, type Item } from '../files/item';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import { accessTo, describeAccess } from './access';
@@ -18,14 +17,11 @@
     id,
     ...(await accessTo([{ id, path }], signal)),
   }));
-  const cell = $derived(
-    session.workspaces.find(({ slug, isCell }) => isCell && slug === item.path.split('/')[0]),
-  );
 </script>
 
 <div class="section">
   <p class="small anywhere">{found.value?.id === id ? describeAccess(found.value) : '…'}</p>
-  {#if !cell || cell.isMine}
+  {#if canShare(item)}
     <div class="line wrap">
       <button class="btn btn-s" onclick={() => openDialog(ShareDialog, { items: [item] })}>
         <Icon name="cell" small />{t`New cell`}

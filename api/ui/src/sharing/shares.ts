@@ -1,5 +1,5 @@
 import { query, retrying } from '../core/api';
-import { formatDate, plural } from '../core/format';
+import { formatDate, formatList, plural } from '../core/format';
 import { nowSeconds } from '../core/forms';
 import type { Schema } from '../core/schema';
 import { t } from '../language/language';
@@ -64,6 +64,16 @@ export const grantOf = ({ Uuid, canEdit }: Member) => ({
 export const sizeOf = ({ People }: Cell) =>
   People ? plural(People, 'person', 'people') : t`many people`;
 
+const VERBS: Record<string, string> = {
+  Preview: t`view`,
+  Download: t`download`,
+  Upload: t`upload`,
+};
+
+/** Names what the permissions of a link allow. */
+export const verbsOf = (permissions: string[]) =>
+  Object.keys(VERBS).flatMap((name) => (permissions.includes(name) ? VERBS[name] : []));
+
 /** Describes a share in one line. */
 export function summaryOf(share: Cell | Link) {
   const end = Number(share.AccessEnd);
@@ -71,6 +81,7 @@ export function summaryOf(share: Cell | Link) {
     end && (end < nowSeconds() ? t`expired ${formatDate(end)}` : t`expires ${formatDate(end)}`);
   const parts = isLink(share)
     ? [
+        t`Visitors can ${formatList(verbsOf(share.Permissions))}`,
         share.RestrictToTargetUsers && t`recipients only`,
         share.PasswordRequired && t`password`,
         downloadsOf(share),

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { unreadIn } from '../chat/unread.svelte';
   import { plural } from '../core/format';
+  import Icon from '../ui/Icon.svelte';
 
   let { cell, members }: { cell: string; members?: number } = $props();
   const unread = $derived(unreadIn(cell));
@@ -11,8 +12,8 @@
     {unread > 99 ? '99+' : unread}
   </span>
 {:else if members}
-  <span class="tiny soft" role="img" aria-label={plural(members, 'person', 'people')}>
-    {members}
+  <span class="tiny soft line" role="img" aria-label={plural(members, 'person', 'people')}>
+    <Icon small name="people" />{members}
   </span>
 {/if}
 
@@ -20,5 +21,6 @@
   span {
     flex: none;
     margin-inline-start: auto;
+    gap: 2px;
   }
 </style>

@@ -61,27 +61,31 @@
   </li>
 {/snippet}
 
-<section>
-  <h2>{@render heading('workspaces', t`Workspaces`)}</h2>
-  {#if isOpen('workspaces')}{@render trees(false)}{/if}
-</section>
+{#if session.workspaces.some(({ isCell }) => !isCell)}<section>
+    <h2>{@render heading('workspaces', t`Workspaces`)}</h2>
+    {#if isOpen('workspaces')}{@render trees(false)}{/if}
+  </section>{/if}
 <section>
   <h2>
     {@render heading('cells', t`Cells`)}
-    <IconButton
-      small
-      icon="plus"
-      label={t`New cell`}
-      onclick={() => openDialog(ShareDialog, { items: [] })}
-    />
+    {#if !session.user.isExternal}<IconButton
+        small
+        icon="plus"
+        label={t`New cell`}
+        onclick={() => openDialog(ShareDialog, { items: [] })}
+      />{/if}
   </h2>
-  {#if isOpen('cells')}{@render trees(true)}{/if}
+  {#if isOpen('cells')}
+    {#if hasCells}{@render trees(true)}{:else}<p class="tiny faint">
+        {t`What people share with you appears here.`}
+      </p>{/if}
+  {/if}
 </section>
 <ul>
   {@render place('/favourites', 'star', t`Favourites`)}
   {@render place('/recent', 'clock', t`Recent`)}
   {@render place('/activity', 'activity', t`Activity`)}
-  {@render place('/links', 'link', t`Public links`)}
+  {@render place('/links', 'link', t`My shares`)}
   {@render place('/contacts', 'contacts', t`Contacts`)}
   {@render place('/bin', 'bin', t`Recycle bin`)}
   {#if session.user.admin}{@render place('/admin/overview', 'cluster', t`Administration`)}{/if}
@@ -101,5 +105,8 @@
   h2 button {
     flex: 1;
     min-block-size: 24px;
+  }
+  p {
+    padding: var(--s1) var(--s2);
   }
 </style>

@@ -6,10 +6,13 @@
 <script lang="ts">
   import { onMount } from 'svelte';
   import { kindOf, parentOf, type Item } from '../files/item';
+  import PrintButton from '../files/preview/PrintButton.svelte';
   import Reader from '../files/preview/Reader.svelte';
+  import { watchSwipes } from '../files/preview/swipe';
   import { t } from '../language/language';
   import Empty from '../ui/Empty.svelte';
   import IconButton from '../ui/IconButton.svelte';
+  import Problem from '../ui/Problem.svelte';
   import { linkUrl, sharedFile } from './link';
 
   const file = sharedFile!;
@@ -25,6 +28,7 @@
   let isOpen = $state(!file.isLimited);
   let turns = $state(0);
   let encoding = $state('');
+  let printFailure = $state.raw<unknown>();
   let stage: HTMLElement;
 
   onMount(() => {
@@ -42,20 +46,33 @@
     const target = event.target as Element;
     const scrolls = event.key.startsWith('Arrow') && target.scrollWidth > target.clientWidth;
     if (scrolls || target.matches('audio, video, input, select, [role=tab]')) return;
-    if (PAGE_KEYS.includes(event.key))
-      parent.document.body.dispatchEvent(new KeyboardEvent('keydown', event));
+    if (PAGE_KEYS.includes(event.key)) pressOnPage(event);
   }
+
+  const pressOnPage = (key: KeyboardEventInit) =>
+    parent.document.body.dispatchEvent(new KeyboardEvent('keydown', key));
 </script>
 
 <svelte:window {onkeydown} />
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex (it scrolls) -->
-<div class="stage" tabindex="0" bind:this={stage}>
+<div
+  class="stage"
+  tabindex="0"
+  bind:this={stage}
+  {@attach (area: HTMLElement) => watchSwipes(area, (key) => pressOnPage({ key }))}
+>
   {#if isOpen}
+    <Problem error={printFailure} />
     <Reader {item} {neighbours} {turns} onclose={() => stage.focus()} bind:encoding />
-    {#if kindOf(item) === 'image'}
-      <div class="turn"><IconButton icon="retry" label={t`Rotate`} onclick={() => turns++} /></div>
-    {/if}
+    <div class="tools">
+      {#if kindOf(item) === 'image'}
+        <IconButton class="turn" icon="retry" label={t`Rotate`} onclick={() => turns++} />
+      {/if}
+      {#if file.mayDownload}<PrintButton
+          onfailure={(error: unknown) => (printFailure = error)}
+        />{/if}
+    </div>
   {:else if /\.(jpe?g|png|gif|webp)$/i.test(name)}
     <img src={linkUrl(item, 'thumbnail')} alt={name} />
     <p class="line wrap soft">
@@ -89,19 +106,25 @@
   .stage :global(.pages:focus-visible) {
     box-shadow: 0 0 0 1px var(--line-control);
   }
-  .turn {
+  .tools {
     position: fixed;
-    inset-inline-end: var(--s4);
+    z-index: 3;
+    inset-block-end: var(--s5);
+    inset-inline-end: var(--s7);
+    display: flex;
+    box-shadow: var(--shadow-2);
     border-radius: var(--radius-2);
     background: var(--sheet);
   }
-  .stage:not(:has(:global(img))) .turn {
+  .stage:not(:has(:global(img))) :global(.turn) {
     display: none;
   }
   img {
-    flex: 1;
     min-block-size: 0;
-    object-fit: scale-down;
+    max-inline-size: 100%;
+    margin: auto;
+    object-fit: contain;
+    background: var(--chequered);
   }
   p {
     justify-content: center;

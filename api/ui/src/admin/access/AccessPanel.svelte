@@ -18,7 +18,7 @@
   import ClosedPaths from './ClosedPaths.svelte';
   import ClosePath from './ClosePath.svelte';
   import GrantDialog from './GrantDialog.svelte';
-  import { ACCESS, settingsOf, type Workspace } from './workspaces';
+  import { ACCESS, defaultAccessIn, settingsOf, type Workspace } from './workspaces';
 
   type Row = Schema<'idmACL'>;
   let { workspace, onclose }: { workspace: Workspace; onclose: () => void } = $props();
@@ -80,7 +80,7 @@
 
 <SidePanel
   title={t`Access to ${workspace.Label}`}
-  subtitle={t`All colleagues: ${ACCESS[settingsOf(workspace).DEFAULT_RIGHTS]}`}
+  subtitle={t`All colleagues: ${defaultAccessIn(workspace)[settingsOf(workspace).DEFAULT_RIGHTS]}`}
   {onclose}
 >
   <div>

@@ -14,7 +14,7 @@
   import TextField from '../../ui/TextField.svelte';
   import { refuseIfChanged, type Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
-  import { ACCESS, settingsOf, slugOf, workspacePath, type Workspace } from './workspaces';
+  import { defaultAccessIn, settingsOf, slugOf, workspacePath, type Workspace } from './workspaces';
 
   interface Props {
     workspace?: Workspace;
@@ -144,7 +144,7 @@
   <div class="two">
     <SelectField
       label={t`All colleagues`}
-      options={ACCESS}
+      options={defaultAccessIn(workspace)}
       bind:value={settings.DEFAULT_RIGHTS}
     /><AmountField label={t`Quota`} unit="GB" bind:value={settings.QUOTA} />
   </div>

@@ -15,7 +15,7 @@
   import AccessPanel from './AccessPanel.svelte';
   import BucketSettings from './BucketSettings.svelte';
   import WorkspaceDialog from './WorkspaceDialog.svelte';
-  import { ACCESS, settingsOf, workspacePath, type Workspace } from './workspaces';
+  import { defaultAccessIn, settingsOf, workspacePath, type Workspace } from './workspaces';
 
   const cluster = useCluster();
   const workspaces = liveResource((signal) =>
@@ -79,7 +79,7 @@
               {workspace.Label}<span class="detail">{workspace.Slug}</span>
             </button>
           </td>
-          <td>{ACCESS[settings.DEFAULT_RIGHTS]}</td><td>
+          <td>{defaultAccessIn(workspace)[settings.DEFAULT_RIGHTS]}</td><td>
             {settings.QUOTA ? formatBytes(settings.QUOTA) : t`No limit`}
           </td><td>{settings.SKIP_RECYCLE ? t`Off` : t`On`}</td>
           <td>

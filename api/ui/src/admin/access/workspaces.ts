@@ -1,10 +1,17 @@
 import type { Schema } from '../../core/schema';
+import { session } from '../../core/session.svelte';
 import { folded } from '../../files/order';
 import { t } from '../../language/language';
 
 export type Workspace = Schema<'idmWorkspace'>;
 
 export const ACCESS: Record<string, string> = { '': t`No access`, r: t`Can view`, rw: t`Can edit` };
+
+/** Names the rights of all colleagues. In personal files, nobody reaches another person's. */
+export const defaultAccessIn = (workspace?: Workspace): Record<string, string> =>
+  session.workspaces.some(({ id, isPersonal }) => isPersonal && id === workspace?.UUID)
+    ? { ...ACCESS, r: t`Each their own, view only`, rw: t`Each their own` }
+    : ACCESS;
 
 export const workspacePath = (slug: string) => `/a/workspace/${encodeURIComponent(slug)}`;
 

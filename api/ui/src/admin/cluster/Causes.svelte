@@ -12,12 +12,12 @@
 </script>
 
 {#snippet lines(texts: string[])}
-  {#each texts as text}<p><ServerText {text} /></p>{/each}
+  {#each texts as text, index (index)}<p><ServerText {text} status={overview.status} /></p>{/each}
 {/snippet}
 
 {#if causes.length}
   <ul class="plain" aria-label={t`Warnings`}>
-    {#each causes as { warnings, next_step }}
+    {#each causes as { warnings, next_step }, index (index)}
       <li class="line small">
         <Icon name="warn" small class="is-warn" />
         <div class="grow">

@@ -68,6 +68,7 @@
             <Icon name="plus" />{t`Add a node`}
           </button>{/if}
       </header>
+      <Causes {overview} />
       {#if asTable}<DeviceTable {status} />{:else}<ClusterPicture {overview} />{/if}
       <div class="legend">
         <span>
@@ -100,7 +101,6 @@
         </span>
       </div>
       <Figures {overview} />
-      <Causes {overview} />
       <section class="section">
         <h2>{t`Datasources`}</h2>
         <DatasourceTable {status} />

@@ -1,6 +1,6 @@
 <!-- A list or grid of any length. It keeps the focus itself, and its active row stays mounted. -->
 <script lang="ts">
-  import { onMount, untrack, type Snippet } from 'svelte';
+  import { onMount, tick, untrack, type Snippet } from 'svelte';
   import { formatMonth, plural } from '../../core/format';
   import { openDialog } from '../../core/overlays.svelte';
   import { preferences } from '../../core/preferences.svelte';
@@ -37,6 +37,7 @@
     cell: Snippet<[Item]>;
     onopen: (item: Item) => void;
     onmenu: (event: Event, anchor: Element) => void;
+    onmove: (scrollTop: number) => void;
   }
   let {
     label,
@@ -51,6 +52,7 @@
     cell,
     onopen,
     onmenu,
+    onmove,
   }: Props = $props();
 
   const TILE_WIDTH_MIN = 176;
@@ -135,6 +137,7 @@
 
   function onscroll() {
     [scrollTop, isScrolling] = [grid.scrollTop, true];
+    onmove(scrollTop);
     clearTimeout(restTimer);
     restTimer = window.setTimeout(rest, REST_MS);
   }
@@ -167,6 +170,16 @@
   });
 
   export const focus = () => grid.focus();
+
+  /** Scrolls to where the list was left, and makes a row active. A person's own scrolling wins. */
+  export async function returnTo(top: number, row?: Item) {
+    await tick();
+    if (!grid || (grid.scrollTop > 0 && active < 0)) return;
+    scrollTop = grid.scrollTop = top;
+    if (!row) return;
+    selection.focus(row);
+    reveal();
+  }
 
   function onkeydown(event: KeyboardEvent) {
     if (event.target !== grid || event.altKey) return;

@@ -55,6 +55,7 @@
     aspect-ratio: 4 / 3;
     object-fit: cover;
     border-radius: 9px;
+    background: var(--chequered);
   }
   .document {
     object-position: top;

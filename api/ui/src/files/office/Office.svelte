@@ -1,7 +1,7 @@
 <!-- Fetches an office document or a CSV file for its frame. -->
 <script lang="ts">
   import { resource } from '../../core/resource.svelte';
-  import { locale } from '../../language/language';
+  import { region } from '../../language/language';
   import EncodingField from '../../ui/EncodingField.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import { decodeFile, readBytes } from '../content';
@@ -22,7 +22,10 @@
     if (!text && item.size > BYTES_MAX) return 'large' as const;
     if (text && !text.IsText) return 'damaged' as const;
     const content = text?.Text ?? (await readBytes(item, BYTES_MAX, signal));
-    return { text, file: { content, name: item.name, extension: extensionOf(item), locale } };
+    return {
+      text,
+      file: { content, name: item.name, extension: extensionOf(item), locale: region },
+    };
   });
   const value = $derived(fetched.value);
 </script>

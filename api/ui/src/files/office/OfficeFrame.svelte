@@ -6,9 +6,11 @@
   import { mayDownload } from '../content';
   import type { Item } from '../item';
   import NoPreview from '../preview/NoPreview.svelte';
+  import { offerPrint, tooLargeToPrint } from '../preview/printing.svelte';
   // Vite builds a worker as one classic script, which a frame without an origin can load too.
   import script from './frame?worker&url';
-  import type { FromFrame, OfficeFile, Omission, ToFrame } from './messages';
+  import type { FromFrame, OfficeFile, Omission, Printout, ToFrame } from './messages';
+  import { rebuilt } from './printout';
 
   let {
     item,
@@ -36,11 +38,18 @@
   const omissions = $derived(new Set(shown?.omissions.concat(isCut ? ['rest'] : [])));
   const tabs = $derived(shown?.sheets.map((label, index) => ({ id: String(index), label })) ?? []);
 
-  const send = (message: ToFrame) => frame?.contentWindow?.postMessage(message, '*');
+  const send = (message: ToFrame, transfer?: Transferable[]) =>
+    frame?.contentWindow?.postMessage(message, '*', transfer);
+  /** Passes on a key or a swipe that went to the frame. */
+  const press = (key: KeyboardEventInit) =>
+    frame?.dispatchEvent(new KeyboardEvent('keydown', { ...key, bubbles: true }));
 
   function onmessage({ source, data }: MessageEvent<FromFrame>) {
     if (source !== frame?.contentWindow) return;
     if (data.kind === 'escape') onclose();
+    else if (data.kind === 'print') press({ key: 'p', ctrlKey: true });
+    else if (data.kind === 'swipe')
+      press({ key: data.key === 'ArrowLeft' ? data.key : 'ArrowRight' });
     else if (data.kind) result ??= data;
   }
 
@@ -48,6 +57,19 @@
     sheet = id;
     send({ sheet: Number(id) });
   }
+
+  async function prepare() {
+    const { port1, port2 } = new MessageChannel();
+    send({ printout: port2 }, [port2]);
+    const { data } = await new Promise<MessageEvent<Printout | undefined>>(
+      (resolve) => (port1.onmessage = resolve),
+    );
+    port1.close();
+    if (!data || omissions.has('rest')) throw tooLargeToPrint();
+    return rebuilt(data);
+  }
+
+  $effect(() => shown && offerPrint({ prepare }));
 
   $effect(() => {
     const timer = setTimeout(() => (result ??= { kind: 'refused', refusal: 'large' }), PATIENCE_MS);

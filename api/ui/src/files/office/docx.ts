@@ -1,10 +1,14 @@
 // Draws a Word document with docx-preview, and finds out what that has left out.
 
 import { renderAsync } from 'docx-preview';
-import { all, first, type Parts } from './parts';
+import { all, first, type MainPart, type Parts } from './parts';
 
-export async function drawDocx(bytes: ArrayBuffer, parts: Parts, into: HTMLElement) {
-  const { root } = await parts.main();
+export async function drawDocx(
+  bytes: ArrayBuffer,
+  parts: Parts,
+  { root }: MainPart,
+  into: HTMLElement,
+) {
   await renderAsync(bytes, into, undefined, {
     renderChanges: true,
     renderAltChunks: false,

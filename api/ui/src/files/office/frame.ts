@@ -1,6 +1,8 @@
 // The script of the sandboxed frame. It gets one document from the page and draws it.
 
+import { watchSwipes } from '../preview/swipe';
 import { readCsv } from './csv';
+import { describe } from './described';
 import { drawDocx } from './docx';
 import style from './frame.css?raw';
 import { drawSheet, type Sheet } from './grid';
@@ -21,11 +23,12 @@ async function read(file: OfficeFile) {
     return omissions;
   }
   const parts = await Parts.open(file.content);
-  if (parts.has(/^word\//)) await drawDocx(file.content, parts, main);
-  else if (parts.has(/^xl\//)) sheets = await readXlsx(parts, file.locale);
+  const part = await parts.main();
+  if (part?.root.localName === 'document') await drawDocx(file.content, parts, part, main);
+  else if (part?.root.localName === 'workbook') sheets = await readXlsx(parts, part, file.locale);
   else {
     parts.omissions.add('layout');
-    if (parts.has(/^ppt\//)) await drawPptx(parts, main);
+    if (part?.root.localName === 'presentation') await drawPptx(parts, part, main);
     else sheets = await drawOpenDocument(parts, main);
   }
   return parts.omissions;
@@ -43,10 +46,17 @@ async function show(file: OfficeFile) {
 }
 
 document.head.append(Object.assign(document.createElement('style'), { textContent: style }));
-addEventListener('keydown', ({ key }) => key === 'Escape' && tell({ kind: 'escape' }));
+addEventListener('keydown', (event) => {
+  if (event.key === 'Escape') tell({ kind: 'escape' });
+  if (event.key !== 'p' || !(event.ctrlKey || event.metaKey)) return;
+  event.preventDefault();
+  tell({ kind: 'print' });
+});
+watchSwipes(document.documentElement, (key) => tell({ kind: 'swipe', key }));
 addEventListener('message', ({ source, data }: MessageEvent<ToFrame>) => {
   if (source !== parent || typeof data !== 'object') return;
   if ('file' in data) return void show(data.file);
+  if ('printout' in data) return data.printout.postMessage(describe(main, sheets));
   drawSheet(sheets[data.sheet], main);
   scrollTo(0, 0);
 });

@@ -6,6 +6,7 @@ const CELLS_AT_ONCE = 3000;
 const LONG_TEXT_LETTERS = 70;
 const NUMBERS_WIDTH = 48;
 const COLUMN_WIDTH = 72;
+const BAND_PIXELS = 920;
 
 export type Look = Partial<Record<keyof CSSStyleDeclaration, string>>;
 
@@ -37,10 +38,39 @@ const heading = (textContent: string, scope: string) =>
 const visible = (sizes: number[] | undefined, start: number, length = 1) =>
   Array.from({ length }, (_, index) => start + index).filter((place) => sizes?.[place] !== 0);
 
-export function drawSheet(sheet: Sheet, into: HTMLElement) {
+function columnsOf(sheet: Sheet) {
   const widthOf = (row: Cell[]) => row.length - 1 + (row.at(-1)?.colSpan ?? 1);
   const width = sheet.rows.reduce((most, row) => Math.max(most, widthOf(row)), 1);
-  const columns = visible(sheet.widths, 0, Math.min(width, COLUMNS_MAX));
+  return visible(sheet.widths, 0, Math.min(width, COLUMNS_MAX));
+}
+
+/** Draws all rows for printing, in one table for each band of columns that fits on paper. */
+export function wholeSheet(sheet: Sheet) {
+  const bands: number[][] = [];
+  let room = 0;
+  for (const column of columnsOf(sheet)) {
+    const width = sheet.widths?.[column] ?? 1.5 * COLUMN_WIDTH;
+    if (width > room) {
+      bands.push([]);
+      room = BAND_PIXELS;
+    }
+    bands.at(-1)!.push(column);
+    room -= width;
+  }
+  return bands.map((columns) => {
+    const table = emptyTable(sheet, columns);
+    // On paper, a text wraps where it would run on.
+    table.classList.remove('sized');
+    const body = table.createTBody();
+    const coveredUntil: number[] = [];
+    for (const row of visible(sheet.heights, 0, sheet.rows.length))
+      body.append(drawRow(sheet, row, columns, coveredUntil));
+    return table;
+  });
+}
+
+export function drawSheet(sheet: Sheet, into: HTMLElement) {
+  const columns = columnsOf(sheet);
   const waiting = visible(sheet.heights, 0, sheet.rows.length);
   const table = emptyTable(sheet, columns);
   const body = table.createTBody();
@@ -101,7 +131,7 @@ function drawRow(
     Object.assign(cell.style, look);
     if (rowSpan * colSpan === 1) continue;
     const covered = visible(widths, column, Math.min(colSpan, COLUMNS_MAX));
-    cell.colSpan = covered.length;
+    cell.colSpan = covered.filter((place) => place <= columns.at(-1)!).length;
     cell.rowSpan = visible(heights, row, Math.min(rowSpan, ROWS_MAX)).length;
     for (const place of covered) coveredUntil[place] = row + rowSpan;
   }

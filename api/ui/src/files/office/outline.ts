@@ -1,7 +1,7 @@
 // The text of presentations and OpenDocument files, with its headings, lists and tables.
 
 import { COLUMNS_MAX, ROWS_MAX, type Cell, type Sheet } from './grid';
-import { all, attribute, first, relationOf, type Parts } from './parts';
+import { all, attribute, first, relationOf, type MainPart, type Parts } from './parts';
 
 /** The HTML for the elements of both formats. Of any other, only the contents are kept. */
 const TAGS = new Map(
@@ -55,8 +55,7 @@ function paper(className: string, ...sources: (Element | undefined)[]) {
   return section;
 }
 
-export async function drawPptx(parts: Parts, into: HTMLElement) {
-  const { root, related } = await parts.main();
+export async function drawPptx(parts: Parts, { root, related }: MainPart, into: HTMLElement) {
   for (const slide of all(root, ':scope > sldIdLst > sldId')) {
     const path = related.get(relationOf(slide)) ?? '';
     const own = await parts.relations(path);

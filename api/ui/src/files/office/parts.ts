@@ -28,6 +28,12 @@ export const isSet = (element: Scope, name: string) =>
 export const relationOf = (element: Element) =>
   [...element.attributes].find(({ prefix, localName }) => prefix && localName === 'id')?.value;
 
+export interface MainPart {
+  root: Element;
+  /** The paths of the parts that it refers to. */
+  related: Map<string | undefined, string>;
+}
+
 export class Parts {
   readonly omissions = new Set<Omission>();
 
@@ -51,8 +57,11 @@ export class Parts {
 
   has = (names: RegExp) => this.zip.file(names).length > 0;
 
+  /** Reads a part. Its name may differ in case from the one by which it is referred to. */
   async optional(path = '') {
-    const text = await this.zip.file(path)?.async('string');
+    const isWanted = (name: string) => name.toLowerCase() === path.toLowerCase();
+    const part = this.zip.file(path) ?? this.zip.filter(isWanted).at(0);
+    const text = await part?.async('string');
     if (text === undefined) return;
     const parsed = new DOMParser().parseFromString(text.trimStart(), 'application/xml');
     if (parsed.querySelector('parsererror')) throw new Refused('damaged');
@@ -77,9 +86,10 @@ export class Parts {
     return paths;
   }
 
-  /** Returns the main part of an Office Open XML document, and the parts that it refers to. */
-  async main() {
-    const path = (await this.relations('')).get('officeDocument') ?? '';
+  /** Returns the main part, wherever it lies, or `undefined` if this is not Office Open XML. */
+  async main(): Promise<MainPart | undefined> {
+    const path = (await this.relations('')).get('officeDocument');
+    if (path === undefined) return;
     return { root: await this.required(path), related: await this.relations(path) };
   }
 }

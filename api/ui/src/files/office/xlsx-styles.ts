@@ -2,6 +2,7 @@
 
 import type { Look } from './grid';
 import { all, attribute, first, isSet } from './parts';
+import { datePattern } from './xlsx-region';
 
 export interface CellFormat {
   pattern: string;
@@ -15,11 +16,7 @@ const PALETTE = ['000000', 'ffffff', 'ff0000', '00ff00', '0000ff', 'ffff00', 'ff
 
 /** Returns the number formats that a workbook uses without defining them. */
 function builtInPatterns(locale: string) {
-  const fields: Record<string, string> = { day: 'dd', month: 'mm', year: 'yyyy' };
-  const date = new Intl.DateTimeFormat(locale)
-    .formatToParts()
-    .map(({ type, value }) => fields[type] ?? `"${value}"`)
-    .join('');
+  const date = datePattern(locale);
   const [whole, cents] = ['#,##0;(#,##0)', '#,##0.00;(#,##0.00)'];
   const runs = {
     1: ['0', '0.00', '#,##0', '#,##0.00', whole, whole, cents, cents],

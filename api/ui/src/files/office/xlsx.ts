@@ -3,7 +3,8 @@
 import { format, formatColor, isDateFormat } from 'numfmt';
 import { COLUMNS_MAX, ROWS_MAX, type Cell, type Sheet } from './grid';
 import type { Omission } from './messages';
-import { all, attribute, first, isSet, relationOf, type Parts } from './parts';
+import { all, attribute, first, isSet, relationOf, type MainPart, type Parts } from './parts';
+import { libraryLocale } from './xlsx-region';
 import { cellFormats, type CellFormat } from './xlsx-styles';
 
 const PIXELS_PER_DIGIT = 8;
@@ -18,14 +19,17 @@ interface Workbook {
   omissions: Set<Omission>;
 }
 
-export async function readXlsx(parts: Parts, locale: string): Promise<Sheet[]> {
-  const { root, related } = await parts.main();
+export async function readXlsx(
+  parts: Parts,
+  { root, related }: MainPart,
+  locale: string,
+): Promise<Sheet[]> {
   const part = (type: string) => parts.optional(related.get(type));
   const book = {
     strings: all(await part('sharedStrings'), 'si').map(textOf),
     formats: cellFormats(await part('styles'), await part('theme'), locale),
     dayOffset: isSet(first(root, 'workbookPr'), 'date1904') ? DAYS_FROM_1900_TO_1904 : 0,
-    locale,
+    locale: libraryLocale(locale),
     omissions: parts.omissions,
   };
   if (parts.has(/comment/i)) parts.omissions.add('comments');

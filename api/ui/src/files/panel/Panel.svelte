@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { onMount } from 'svelte';
   import ItemActivity from '../../activity/ItemActivity.svelte';
   import Comments from '../../chat/Comments.svelte';
   import { t } from '../../language/language';
@@ -8,6 +9,7 @@
   import Tabs from '../../ui/Tabs.svelte';
   import { kindOf, locationOf, type Item } from '../item';
   import FileName from '../list/FileName.svelte';
+  import { closePanelOnBack } from '../preview/back';
   import Details from './Details.svelte';
   import { panel } from './state.svelte';
   import Versions from './Versions.svelte';
@@ -29,6 +31,8 @@
         ],
   );
   const tab = $derived(tabs.find(({ id }) => id === panel.tab) ?? tabs[0]);
+
+  onMount(() => closePanelOnBack(onclose));
 </script>
 
 <aside class="aside is-kept" aria-label={t`Details of ${item.name}`}>

@@ -7,6 +7,7 @@
   import { mayDownload, readBytes } from '../content';
   import type { Item } from '../item';
   import NoPreview from '../preview/NoPreview.svelte';
+  import { offerPrint } from '../preview/printing.svelte';
   import './pages.css';
   import PdfBar from './PdfBar.svelte';
   import { PdfReader } from './reader.svelte';
@@ -22,6 +23,11 @@
     if (item.size > BYTES_MAX) reader.refusal = 'large';
     else await reader.open(await readBytes(item, BYTES_MAX, signal), container, signal);
     if (!reader.refusal) container?.focus();
+  });
+
+  $effect(() => {
+    if (reader.pages && !reader.refusal)
+      return offerPrint({ prepare: (signal) => reader.printout(signal) });
   });
 
   function onsubmit(event: SubmitEvent) {

@@ -1,6 +1,6 @@
 <script lang="ts">
   import { formatNumber } from '../../core/format';
-  import { locale, t } from '../../language/language';
+  import { region, t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import type { PdfReader } from './reader.svelte';
@@ -34,7 +34,7 @@
   <span class="small soft grow nobreak">{t`of ${formatNumber(reader.pages)}`}</span>
   <IconButton icon="minus" label={t`Zoom out`} onclick={() => reader.zoom(-1)} />
   <button class="btn btn-s btn-quiet" title={t`Fit to width`} onclick={() => reader.fitWidth()}>
-    {reader.scale.toLocaleString(locale, { style: 'percent' })}
+    {reader.scale.toLocaleString(region, { style: 'percent' })}
   </button>
   <IconButton icon="plus" label={t`Zoom in`} onclick={() => reader.zoom(1)} />
   <div class="line finding">

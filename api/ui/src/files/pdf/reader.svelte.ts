@@ -4,6 +4,7 @@ import script from 'pdfjs-dist/build/pdf.worker.min.mjs?url';
 import type { PDFViewer } from 'pdfjs-dist/web/pdf_viewer.mjs';
 import { workerUrl } from '../../core/worker-url';
 import type { Refusal } from '../office/messages';
+import { printoutOf } from './printout';
 import { RESOURCES } from './resources';
 import starter from './worker.js?url&no-inline';
 
@@ -64,6 +65,10 @@ export class PdfReader {
     viewer.setDocument(pdf);
     (viewer.pagesPromise as Promise<void>).catch(() => (this.refusal = 'damaged'));
     signal.addEventListener('abort', () => viewer.setDocument(null!));
+  }
+
+  printout(signal: AbortSignal) {
+    return printoutOf(this.#viewer!.pdfDocument!, signal);
   }
 
   goTo(page: number) {

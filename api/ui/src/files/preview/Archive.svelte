@@ -10,6 +10,7 @@
   import { extensionOf, type Item } from '../item';
   import { decodeNames, NAME_ENCODINGS } from './archive-names';
   import NoPreview from './NoPreview.svelte';
+  import { offerPrint } from './printing.svelte';
   import { tarMembers } from './tar';
   import { zipMembers } from './zip';
 
@@ -17,6 +18,8 @@
 
   const TAIL_BYTES = 4 << 20;
   const PAGE_SIZE = 100;
+
+  const sizeText = (size?: number) => (size === undefined ? '–' : formatBytes(size));
 
   let offset = $state(0);
   let chosen = $state('');
@@ -29,6 +32,21 @@
     ),
   );
   const files = $derived(stored.map(({ size }, index) => ({ name: names[index], size })));
+
+  $effect(() => (files.length ? offerPrint({ make: wholeList }) : undefined));
+
+  function wholeList() {
+    const table = document.createElement('table');
+    table
+      .createCaption()
+      .append(item.name, members.value?.isComplete ? '' : ` · ${t`This is only the beginning.`}`);
+    const body = table.createTBody();
+    for (const { name, size } of files) {
+      const row = body.appendChild(document.createElement('tr'));
+      for (const text of [name, sizeText(size)]) row.insertCell().append(text);
+    }
+    return table;
+  }
 
   async function ofZip(signal: AbortSignal) {
     const tail = await readBytes(item, TAIL_BYTES, signal, Math.max(0, item.size - TAIL_BYTES));
@@ -55,7 +73,7 @@
         rows={files.slice(offset, offset + PAGE_SIZE)}
       >
         {#snippet cells({ name, size })}<td><bdi>{name}</bdi></td><td>
-            {size === undefined ? '–' : formatBytes(size)}
+            {sizeText(size)}
           </td>{/snippet}
       </Table>
       <Pager bind:offset size={PAGE_SIZE} total={rows.length} />

@@ -38,7 +38,7 @@
     inline-size: 100%;
     block-size: 50dvh;
     object-fit: contain;
-    background: var(--well);
+    background: var(--chequered);
   }
   input {
     min-block-size: 24px;

@@ -8,6 +8,7 @@
   import { kindOf, type Item } from '../item';
   import { needsRendering } from '../pictures';
   import NoPreview from './NoPreview.svelte';
+  import { offerPrint, sheetOf } from './printing.svelte';
   import Subtitles from './Subtitles.svelte';
 
   interface Props {
@@ -61,6 +62,7 @@
             class={{ sideways: turns % 2 }}
             style:rotate="{turns * 90}deg"
             {onerror}
+            {@attach () => offerPrint({ make: () => sheetOf(src) })}
           />
         </button>
         {#if needsRendering(item.name)}<p class="small soft">
@@ -96,25 +98,29 @@
     margin: auto;
     cursor: zoom-out;
   }
-  [aria-pressed='false'],
-  [aria-pressed='false'] img {
-    display: block;
+  img {
+    background: var(--chequered);
+  }
+  [aria-pressed='false'] {
+    container-type: size;
+    position: relative;
     inline-size: 100%;
     block-size: 100%;
     min-block-size: 0;
-    object-fit: scale-down;
     cursor: zoom-in;
   }
-  [aria-pressed='false']:has(.sideways) {
-    container-type: size;
-    position: relative;
+  /* The element is no larger than its picture, so that the ground is not either. */
+  [aria-pressed='false'] img {
+    position: absolute;
+    inset: 0;
+    margin: auto;
+    max-inline-size: 100%;
+    max-block-size: 100%;
+    object-fit: contain;
   }
   [aria-pressed='false'] .sideways {
-    position: absolute;
-    top: 50%;
-    left: 50%;
-    translate: -50% -50%;
-    inline-size: 100cqb;
-    block-size: 100cqi;
+    inset: calc(50cqb - 50cqi) calc(50cqi - 50cqb);
+    max-inline-size: 100cqb;
+    max-block-size: 100cqi;
   }
 </style>

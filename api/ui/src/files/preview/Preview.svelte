@@ -1,17 +1,19 @@
 <script lang="ts">
   import { onMount } from 'svelte';
   import { formatBytes, formatMoment } from '../../core/format';
-  import { report } from '../../core/overlays.svelte';
+  import { openDialog, report } from '../../core/overlays.svelte';
   import { isRightToLeft, t } from '../../language/language';
+  import Failed from '../../ui/Failed.svelte';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import { modal } from '../../ui/modal';
+  import Problem from '../../ui/Problem.svelte';
   import { download } from '../content';
   import { edit, isEditable } from '../editor/commands';
   import { kindOf, type Item } from '../item';
   import FileName from '../list/FileName.svelte';
   import { closeOnBack } from './back';
-  import Reader from './Reader.svelte';
+  import { watchSwipes, type SwipeKey } from './swipe';
 
   interface Props {
     item: Item;
@@ -21,6 +23,7 @@
   }
   let { item, neighbours, onstep, onclose }: Props = $props();
 
+  const readers = import('./readers');
   const kind = $derived(kindOf(item));
   let stage: HTMLElement;
   let turns = $state(0);
@@ -42,12 +45,13 @@
     onclose();
   }
 
+  const turn = (key: SwipeKey) => onstep?.((key === 'ArrowLeft') === isRightToLeft ? 1 : -1);
+
   function onkeydown(event: KeyboardEvent) {
     const target = event.target as Element;
     const scrollsSideways = target.scrollWidth > target.clientWidth && kind === 'pdf';
     if (scrollsSideways || target.matches('audio, video, input, select, [role=tab]')) return;
-    const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
-    if (step) onstep?.(isRightToLeft ? -step : step);
+    if (event.key === 'ArrowLeft' || event.key === 'ArrowRight') turn(event.key);
     else if (event.key === ' ' && event.target === stage) onclose();
     else return;
     event.preventDefault();
@@ -73,6 +77,11 @@
       <IconButton icon="left" label={t`Previous file`} onclick={() => onstep(-1)} />
       <IconButton icon="right" label={t`Next file`} onclick={() => onstep(1)} />
     {/if}
+    {#await readers then { PrintButton }}
+      <PrintButton
+        onfailure={(error) => openDialog(Failed, { title: t`That didn't work`, error })}
+      />
+    {:catch}<!-- The stage says why. -->{/await}
     <IconButton
       icon="download"
       label={t`Download`}
@@ -81,10 +90,12 @@
     <IconButton icon="close" label={t`Close`} onclick={onclose} />
   </header>
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (it scrolls) -->
-  <div class="stage" tabindex="0" bind:this={stage}>
-    {#key item}
-      <Reader {item} {neighbours} {turns} {onclose} bind:encoding />
-    {/key}
+  <div class="stage" tabindex="0" bind:this={stage} {@attach (area) => watchSwipes(area, turn)}>
+    {#await readers then { Reader }}
+      {#key item}
+        <Reader {item} {neighbours} {turns} {onclose} bind:encoding />
+      {/key}
+    {:catch error}<Problem {error} />{/await}
   </div>
 </dialog>
 
@@ -98,8 +109,15 @@
     gap: var(--s4);
     padding: var(--s4);
     overflow: auto;
+    overscroll-behavior-x: contain;
     background: var(--well);
     border-radius: 0;
     box-shadow: none;
+  }
+  /* The buttons would leave the name no room. */
+  @media (width < 640px) {
+    header {
+      gap: 0;
+    }
   }
 </style>

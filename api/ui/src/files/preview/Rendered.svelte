@@ -38,6 +38,11 @@
     line-height: 1.6;
     overflow-wrap: anywhere;
   }
+  @media print {
+    article {
+      padding: 0;
+    }
+  }
   article :global {
     :is(h1, h2, h3, p, ul, ol, pre, table, blockquote) {
       margin-block-end: 0.8em;
@@ -58,6 +63,7 @@
     }
     img {
       max-inline-size: 100%;
+      background: var(--chequered);
     }
     a[href] {
       text-decoration: underline;

@@ -1,4 +1,5 @@
-// Lets the browser's Back button close a preview instead of leaving its folder.
+// Lets the browser's Back button close a preview, or what else fills the screen, instead
+// of leaving its folder.
 
 import { randomId } from '../../core/api';
 
@@ -11,7 +12,8 @@ export function closeOnBack(close: () => void) {
   void leaving.then(() => {
     if (ended.signal.aborted) return;
     history.pushState(mark, '');
-    addEventListener('popstate', close, { signal: ended.signal });
+    // Closing something that lay on top returns to this entry.
+    addEventListener('popstate', () => history.state === mark || close(), { signal: ended.signal });
   });
   return () => {
     ended.abort();
@@ -20,3 +22,8 @@ export function closeOnBack(close: () => void) {
     history.back();
   };
 }
+
+export const isPhone = () => matchMedia('(width < 640px)').matches;
+
+/** Does the same for a side panel, which fills the screen only on a phone. */
+export const closePanelOnBack = (close: () => void) => (isPhone() ? closeOnBack(close) : undefined);

@@ -1,6 +1,14 @@
 <script lang="ts">
   import { onDestroy } from 'svelte';
-  import { formatDay, formatExactTime, formatMoment, formatTime } from '../../core/format';
+  import {
+    formatDate,
+    formatDay,
+    formatDayAndTime,
+    formatExactTime,
+    formatMoment,
+    formatMonth,
+    formatTime,
+  } from '../../core/format';
   import { isTyping, openDialog } from '../../core/overlays.svelte';
   import { folderUrl, navigate } from '../../core/router.svelte';
   import { isRightToLeft, t } from '../../language/language';
@@ -8,11 +16,13 @@
   import IconButton from '../../ui/IconButton.svelte';
   import { instantOf, isDeletion, SECOND, stampOf, type FolderHistory } from './history.svelte';
   import MomentDialog from './MomentDialog.svelte';
+  import { ticksIn, type Tick } from './ticks';
 
   let { path, at, history }: { path: string; at: string; history: FolderHistory } = $props();
 
   const HOUR = 3600 * SECOND;
   const BAR_PITCH_PX = 9;
+  const LABEL_PX = 112;
   const SETTLE_MS = 120;
 
   const id = $props.id();
@@ -39,9 +49,25 @@
   const previous = $derived(changes.findLast(({ Stamp }) => Stamp <= chosen));
 
   const x = (share: number) => `${(isRightToLeft ? 1 - share : share) * 100 || 0}%`;
-  const formatTick = $derived(
-    span > 48 * HOUR ? formatDay : span > HOUR / 6 ? formatTime : formatExactTime,
-  );
+  // Half a label is kept free at the start, and a little more beside "now".
+  const ticks = $derived.by(() => {
+    const gap = ((span / 1000) * LABEL_PX) / width;
+    return width
+      ? ticksIn({ from: start / 1000 + 0.4 * gap, to: now / 1000 - 0.65 * gap, gap })
+      : [];
+  });
+
+  /** Names the day too, unless it is today. */
+  function labelOf({ at, unit }: Tick) {
+    const then = new Date(at);
+    const today = new Date(now / 1000);
+    const seconds = at / 1000;
+    if (unit === 'month') return formatMonth(seconds);
+    if (unit === 'second') return formatExactTime(seconds);
+    if (unit === 'day' || then.getHours() + then.getMinutes() === 0)
+      return (then.getFullYear() === today.getFullYear() ? formatDay : formatDate)(seconds);
+    return (then.toDateString() === today.toDateString() ? formatTime : formatDayAndTime)(seconds);
+  }
 
   onDestroy(() => clearTimeout(timer));
 
@@ -144,10 +170,11 @@
           {#if group.some(isDeletion)}<circle class="lost" cy="39" r="2" />{/if}
         </svg>
       {/each}
-      {#each width > 320 ? [0.06, 0.37, 0.68] : [0.15] as share (share)}
-        <text x={x(share)} y="53" text-anchor="middle">
-          {formatTick((start + share * span) / SECOND)}
-        </text>
+      {#each ticks as tick (tick.at)}
+        <svg x={x((tick.at * 1000 - start) / span)}>
+          <rect class="axis" x="-0.5" y="35" width="1" height="5" />
+          <text y="53" text-anchor="middle">{labelOf(tick)}</text>
+        </svg>
       {/each}
       <text x={x(1)} y="53" text-anchor="middle">{t`now`}</text>
       <svg x={x((chosen - start) / span)}>
