@@ -1,9 +1,11 @@
 import './styles/index.css';
 import { mount } from 'svelte';
 import App from './App.svelte';
+import { ignoreComposingKeys } from './core/composition';
 import { workerUrl } from './core/worker-url';
 import { sharedFile } from './visitor/link';
 
+ignoreComposingKeys();
 if (sharedFile) {
   const options = { target: document.body };
   void import('./visitor/Visitor.svelte').then(({ default: Visitor }) => mount(Visitor, options));

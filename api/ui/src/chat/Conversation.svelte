@@ -164,8 +164,7 @@
     aria-label={prompt}
     placeholder={prompt}
     bind:value={text}
-    onkeydown={(event) =>
-      event.key === 'Enter' && !event.shiftKey && !event.isComposing && send(event)}></textarea>
+    onkeydown={(event) => event.key === 'Enter' && !event.shiftKey && send(event)}></textarea>
   {#if onattach}<IconButton
       icon="plus"
       label={t`Attach files`}

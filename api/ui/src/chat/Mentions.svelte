@@ -30,7 +30,7 @@
 
   function onkeydown(event: KeyboardEvent) {
     if (['ArrowLeft', 'ArrowRight', 'Home', 'End'].includes(event.key)) word = undefined;
-    if (!options.length || event.isComposing || event.shiftKey) return;
+    if (!options.length || event.shiftKey) return;
     // After a whole username, Enter sends the message.
     if (event.key === 'Enter' && options[active]?.Login === word) return void (word = undefined);
     if (event.key === 'ArrowDown') active = (active + 1) % options.length;

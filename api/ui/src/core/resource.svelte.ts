@@ -5,7 +5,7 @@ export interface Resource<T> {
   readonly value: T | undefined;
   readonly error: unknown;
   readonly loading: boolean;
-  refresh(): Promise<void>;
+  refresh: () => Promise<void>;
 }
 
 /** Loads a value while the component lives, and again when state that `load` reads changes. */

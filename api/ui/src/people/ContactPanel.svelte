@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { del, get, patch, post, put } from '../core/api';
+  import { del, get, patch, put } from '../core/api';
   import { changed, liveResource } from '../core/changes.svelte';
   import { openDialog, report } from '../core/overlays.svelte';
   import { folderUrl } from '../core/router.svelte';
@@ -21,6 +21,7 @@
     type Role,
     type User,
   } from './contacts';
+  import { sendInvitation } from './invitations';
   import PartyName from './PartyName.svelte';
   import TeamDialog from './TeamDialog.svelte';
   import VisibilityDialog from './VisibilityDialog.svelte';
@@ -55,12 +56,12 @@
   }
 
   function invite() {
-    const target = `/a/skep/user/${encodeURIComponent(contact.Login)}/invite`;
+    const { Login } = contact;
     openDialog(Confirm, {
       title: contact.Label,
       text: t`The person who added this contact has left. Send an invitation only if you know that ${contact.Email} belongs to the contact.`,
       action: t`Invite`,
-      onsubmit: () => post(target, {}),
+      onsubmit: () => sendInvitation(Login),
     });
   }
 
@@ -136,7 +137,9 @@
       <h3>{t`Members`}</h3>
       <Loaded resource={members}>
         {#snippet children(list)}<ul class="people">
-            {#each list as party (party.Uuid)}<li><PartyName {party} /></li>{:else}<li class="soft">
+            {#each list as party (party.Uuid)}<li><PartyName {party} withLogin /></li>{:else}<li
+                class="soft"
+              >
                 {t`Nobody yet.`}
               </li>{/each}
           </ul>{/snippet}

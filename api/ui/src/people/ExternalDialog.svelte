@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { get, post, put } from '../core/api';
+  import { put } from '../core/api';
   import { changed } from '../core/changes.svelte';
   import { randomPassword } from '../core/forms';
   import { report } from '../core/overlays.svelte';
@@ -9,35 +9,44 @@
   import Dialog from '../ui/Dialog.svelte';
   import Outcome from '../ui/Outcome.svelte';
   import TextField from '../ui/TextField.svelte';
-  import { userPath } from './contacts';
+  import { partyOf, userPath, type Party, type User } from './contacts';
+  import { isMailOn, sendInvitation } from './invitations';
+  import { loginFor, type TypedAddress } from './typed-address';
 
-  let { onclose }: { onclose: () => void } = $props();
+  interface Props {
+    /** The address that was typed into a cell's dialog. */
+    address?: TypedAddress;
+    oncreated?: (contact: Party) => void;
+    onclose: () => void;
+  }
+  let { address, oncreated, onclose }: Props = $props();
 
-  const server = resource((signal) =>
-    get<{ validMailer: boolean }>('/a/frontend/bootconf', { signal }),
-  );
+  const mail = resource(isMailOn);
   const password = randomPassword();
-  const form = $state({ login: '', displayName: '', email: '' });
-  const isInvited = $derived(server.value?.validMailer && form.email !== '');
+  const form = $state({
+    login: loginFor(address?.email ?? ''),
+    displayName: address?.name ?? '',
+    email: address?.email ?? '',
+  });
+  const isInvited = $derived(mail.value && form.email !== '');
 
   async function onsubmit() {
     const { login, ...attributes } = form;
-    await put(userPath(login), {
+    const created = await put<User>(userPath(login), {
       CreateOnly: true,
       Password: isInvited ? undefined : password,
       Attributes: { ...attributes, profile: 'shared' },
     });
     changed();
-    if (isInvited)
-      await report(t`The invitation wasn’t sent`, () =>
-        post(`/a/skep/user/${encodeURIComponent(login)}/invite`, {}),
-      );
+    if (isInvited) await report(t`The invitation wasn’t sent`, () => sendInvitation(login));
+    oncreated?.(partyOf(created));
   }
 </script>
 
 <Dialog
   title={t`New external contact`}
   action={t`Create contact`}
+  disabled={mail.loading}
   {onsubmit}
   values={form}
   {onclose}
@@ -48,10 +57,13 @@
     <TextField label={t`Email`} type="email" bind:value={form.email} />
   </div>
   {#if isInvited}<p>{t`They get an invitation by email and choose their own password.`}</p>
-  {:else}<p>{t`Give them this password. They replace it when they first sign in.`}</p>
+  {:else if !mail.loading}<p>
+      {#if mail.value === false}{t`Email is off, so no invitation can be sent yet.`}{/if}
+      {t`Give them this password. They replace it when they first sign in.`}
+    </p>
     <CopyBox label={t`First password`} text={password} />{/if}
   <Outcome icon="eye">
     <b class="strong">{t`This doesn’t give them access to any files.`}</b>
-    {t`Add them to a cell next.`}
+    {address ? t`They get access when you save the cell.` : t`Add them to a cell next.`}
   </Outcome>
 </Dialog>

@@ -1,6 +1,7 @@
 <!-- A combobox that searches Contacts. Text that is left in it keeps its form from being sent. -->
 <script lang="ts">
   import { debounced } from '../core/forms';
+  import { openDialog, report } from '../core/overlays.svelte';
   import { resource } from '../core/resource.svelte';
   import type { Schema } from '../core/schema';
   import { t } from '../language/language';
@@ -8,11 +9,14 @@
   import Problem from '../ui/Problem.svelte';
   import { isPerson, type Party } from './contacts';
   import PartyOptions from './PartyOptions.svelte';
+  import { typedAddress, type TypedAddress } from './typed-address';
 
   const SHOWN_MAX = 6;
   interface Props {
     label?: string;
     onlyPeople?: boolean;
+    /** Offers to make an external contact of an address that nobody has. */
+    invitesAddresses?: boolean;
     /** The ids that are not offered. */
     except?: string[];
     /** Choices that are not in Contacts. */
@@ -22,6 +26,7 @@
   let {
     label = t`Add a person, team or group`,
     onlyPeople,
+    invitesAddresses,
     except = [],
     extra = [],
     onpick,
@@ -29,26 +34,51 @@
 
   const id = $props.id();
   let text = $state('');
+  let input: HTMLInputElement;
+  const address = $derived(typedAddress(text));
+  // Anybody can enter any address in their profile, so Enter alone never takes its holder.
+  const firstActive = () => (text.normalize('NFKC').includes('@') ? -1 : 0);
   let active = $state(0);
 
-  const found = resource(async (signal): Promise<Party[]> => {
-    if (!text) return [];
-    const path = `/a/skep/contacts?kind=all&search=${encodeURIComponent(text)}`;
-    const { Contacts } = await debounced<Schema<'ContactsPage'>>(path, undefined, signal);
-    return [
-      ...extra.filter(({ Label }) => Label.toLowerCase().includes(text.toLowerCase())),
-      ...Contacts,
-    ];
+  const found = resource(async (signal) => {
+    const search = (address?.email ?? text.trim()).toLowerCase();
+    if (!search) return undefined;
+    const path = `/a/skep/contacts?kind=all&search=${encodeURIComponent(search)}`;
+    const { Contacts, Externals } = await debounced<Schema<'ContactsPage'>>(
+      path,
+      undefined,
+      signal,
+    );
+    const isKnown = Contacts.some(({ Email }) => Email.toLowerCase() === search);
+    return {
+      parties: [...extra.filter(({ Label }) => Label.toLowerCase().includes(search)), ...Contacts],
+      canInvite: !isKnown && Externals.Max > 0,
+    };
   });
+  const stranger = $derived(
+    invitesAddresses && !found.loading && !found.error && found.value?.canInvite
+      ? address
+      : undefined,
+  );
   const options = $derived(
-    (found.value ?? [])
+    (found.value?.parties ?? [])
       .filter((party) => !except.includes(party.Uuid) && (!onlyPeople || isPerson(party)))
       .slice(0, SHOWN_MAX),
   );
 
   function pick(party: Party) {
-    text = '';
+    text = address?.rest ?? '';
+    active = firstActive();
     onpick(party);
+  }
+
+  function invite(address: TypedAddress) {
+    // The button goes away, so the focus could not return to it.
+    input.focus();
+    void report(t`That didn't work`, async () => {
+      const { default: ExternalDialog } = await import('./ExternalDialog.svelte');
+      openDialog(ExternalDialog, { address, oncreated: pick });
+    });
   }
 
   function onkeydown(event: KeyboardEvent) {
@@ -58,6 +88,7 @@
     else if (event.key === 'Escape') text = '';
     else if (event.key !== 'Enter') return;
     else if (options[active] && !found.loading) pick(options[active]);
+    else if (stranger) invite(stranger);
     event.preventDefault();
   }
 </script>
@@ -74,7 +105,8 @@
       aria-expanded={options.length > 0}
       aria-activedescendant={options[active] && `${id}-${active}`}
       bind:value={text}
-      oninput={() => (active = 0)}
+      bind:this={input}
+      oninput={() => (active = firstActive())}
       {onkeydown}
       {@attach (input) =>
         input.setCustomValidity(
@@ -84,7 +116,14 @@
   </div>
   <PartyOptions {id} {options} {active} onpick={pick} />
   <Problem error={found.error} retry={found.refresh} />
-  {#if text && !found.loading && !found.error && !options.length}<p
+  {#if stranger}
+    <p class="note" role="status">
+      <span class="grow anywhere">{t`Nobody in Contacts has the address ${stranger.email}.`}</span>
+      <button class="btn btn-s" type="button" onclick={() => invite(stranger)}>
+        {t`Invite as external contact`}
+      </button>
+    </p>
+  {:else if text.trim() && !found.loading && !found.error && !options.length}<p
       class="small soft"
       role="status"
     >
@@ -93,6 +132,12 @@
 </div>
 
 <style>
+  .note {
+    flex-wrap: wrap;
+  }
+  .note > span {
+    flex-basis: 200px;
+  }
   input:focus-visible {
     box-shadow: none;
   }

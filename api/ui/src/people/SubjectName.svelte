@@ -3,7 +3,7 @@
   import { get } from '../core/api';
   import { resource } from '../core/resource.svelte';
   import { t } from '../language/language';
-  import type { Role } from './contacts';
+  import { userPath, type Role, type User } from './contacts';
 
   const NAMES: Record<string, string> = {
     '*': t`everyone`,
@@ -15,14 +15,17 @@
     'role:ROOT_GROUP': t`all colleagues`,
   };
 
-  let props: { subject: string } = $props();
+  let props: { subject: string; withLogin?: boolean } = $props();
   const subject = $derived(props.subject);
 
   const name = resource(async (signal) => {
     if (subject.startsWith('policy:')) return t`people whose access uses this policy`;
     const id = /^(?:user|role):([\da-f-]{36})$/.exec(subject)?.[1];
     if (!id) return NAMES[subject] ?? subject.replace('user:', '');
-    return (await get<Role>(`/a/role/${id}`, { signal })).Label;
+    const { Label, UserRole } = await get<Role>(`/a/role/${id}`, { signal });
+    if (!UserRole || !props.withLogin) return Label;
+    const { Login } = await get<User>(userPath(id), { signal });
+    return Login === Label ? Label : `${Label} (${Login})`;
   });
 </script>
 

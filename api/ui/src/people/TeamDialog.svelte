@@ -51,7 +51,7 @@
   <ul class="people">
     {#each members as party (party.Uuid)}
       <li>
-        <PartyName {party} /><IconButton
+        <PartyName {party} withLogin /><IconButton
           icon="close"
           small
           label={t`Remove ${party.Label}`}

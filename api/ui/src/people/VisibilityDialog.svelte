@@ -71,7 +71,7 @@
     <tbody>
       {#each subjects as subject, index (subject)}
         <tr>
-          <td id="{id}-{index}"><SubjectName {subject} /></td>
+          <td id="{id}-{index}"><SubjectName {subject} withLogin /></td>
           {#each Object.entries(VERBS) as [action, verb] (action)}
             {const found = $derived(rowsFor(subject, action))}
             <td class="mid">

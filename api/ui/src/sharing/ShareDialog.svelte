@@ -196,6 +196,7 @@
   <div class="field">
     <span class="label">{t`Members`}</span>
     {#if canInvite}<PartyPicker
+        invitesAddresses
         except={[owner.Uuid, ...Object.keys(ACLs)]}
         onpick={(party) => members.push({ ...party, canEdit: false })}
       />{/if}
@@ -205,7 +206,7 @@
       </li>
       {#each members as member, index (member.Uuid)}
         <li>
-          <PartyName party={member} />
+          <PartyName party={member} withLogin />
           {#if canManage || (canInvite && !member.isManager)}
             <MemberAccess mayAppoint={canManage} bind:member={members[index]} />
             <IconButton

@@ -51,6 +51,7 @@ export const membersOf = (cell: Cell): Member[] =>
   Object.values(cell.ACLs).map((row) => ({
     Uuid: row.RoleId,
     Label: row.Label,
+    Login: (row.User as { Login: string } | undefined)?.Login,
     Kind: row.External ? 'external' : row.IsUserRole ? 'person' : row.Group ? 'group' : 'team',
     canEdit: row.Actions.some(({ Name }) => Name === 'write'),
     isManager: cell.Managers?.includes(row.RoleId),

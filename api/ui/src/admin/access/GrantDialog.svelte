@@ -72,7 +72,7 @@
     extra={roles.value?.map((role) => ({ ...role, Kind: 'role' }))}
     onpick={(picked) => (party = picked)}
   />
-  {#if party}<div class="line"><PartyName {party} /></div>{/if}
+  {#if party}<div class="line"><PartyName {party} withLogin /></div>{/if}
   <SelectField
     label={t`Access`}
     options={{ ...ACCESS, deny: t`Blocked, also in cells and other workspaces` }}

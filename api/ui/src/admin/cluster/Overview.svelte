@@ -13,6 +13,7 @@
   import ClusterPicture from './ClusterPicture.svelte';
   import DeviceTable from './DeviceTable.svelte';
   import Figures from './Figures.svelte';
+  import FirstSteps from './FirstSteps.svelte';
   import { consequenceOf, headlineOf } from './headline';
 
   const OVERDUE_MS = 6000;
@@ -69,6 +70,7 @@
           </button>{/if}
       </header>
       <Causes {overview} />
+      {#if tone !== 'bad'}<FirstSteps {overview} />{/if}
       {#if asTable}<DeviceTable {status} />{:else}<ClusterPicture {overview} />{/if}
       <div class="legend">
         <span>

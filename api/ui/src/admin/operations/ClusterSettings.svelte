@@ -122,7 +122,12 @@
   <SettingsForm title={t`Email`} action={t`Save email settings`} path="/a/skep/mail">
     {#snippet fields(mail: Schema<'MailSettingsMessage'>)}
       <div class="three">
-        <TextField label={t`SMTP server`} placeholder={t`Email is off`} bind:value={mail.Host} />
+        <TextField
+          label={t`SMTP server`}
+          placeholder={t`Email is off`}
+          bind:value={mail.Host}
+          oninput={() => (mail.SiteUrl ||= location.origin)}
+        />
         <TextField
           label={t`Port`}
           type="number"

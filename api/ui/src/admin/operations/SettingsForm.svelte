@@ -1,9 +1,17 @@
 <!-- A form for settings that are read with GET and stored with PUT at the same path. -->
+<script module lang="ts">
+  import { SvelteSet } from 'svelte/reactivity';
+
+  /** The paths of the forms that have not reached their height yet. */
+  const loading = new SvelteSet<string>();
+</script>
+
 <script lang="ts">
-  import type { Snippet } from 'svelte';
+  import { untrack, type Snippet } from 'svelte';
   import { get } from '../../core/api';
   import { toast } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
+  import { route } from '../../core/router.svelte';
   import { t } from '../../language/language';
   import Loaded from '../../ui/Loaded.svelte';
   import Problem from '../../ui/Problem.svelte';
@@ -28,6 +36,18 @@
   });
   const calls = $derived<Call[]>([['PUT', path, values]]);
 
+  $effect(() => {
+    if (stored.loading) untrack(() => loading.add(path));
+    return () => loading.delete(path);
+  });
+
+  /** Goes to this form if the address names it, as in `?form=mail`. */
+  function showIfNamed(form: HTMLFormElement) {
+    if (!path.endsWith(`/${route.query.get('form')}`) || stored.loading || loading.size) return;
+    form.scrollIntoView();
+    form.querySelector('input')?.focus({ preventScroll: true });
+  }
+
   async function save() {
     refuseIfChanged(shown, await get<object>(path));
     await send(calls);
@@ -44,7 +64,7 @@
   }
 </script>
 
-<form class="section form-width" aria-label={title} {onsubmit}>
+<form class="section form-width" aria-label={title} {onsubmit} {@attach showIfNamed}>
   <h2>{title}</h2>
   <Loaded resource={stored}>
     {@render fields(values)}

@@ -17,7 +17,7 @@
 />
 {#if heir}
   <div class="line">
-    <span class="line grow"><PartyName party={heir} /></span>
+    <span class="line grow"><PartyName party={heir} withLogin /></span>
     <IconButton icon="close" label={t`Remove ${heir.Label}`} onclick={() => (heir = undefined)} />
   </div>
 {/if}

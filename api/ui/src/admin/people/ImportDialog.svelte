@@ -1,14 +1,17 @@
 <!-- Creates and changes many accounts. After a failure, the same file can be imported again. -->
 <script lang="ts">
+  import { tick } from 'svelte';
   import { put, query } from '../../core/api';
-  import { changed } from '../../core/changes.svelte';
+  import { changed, liveResource } from '../../core/changes.svelte';
   import { messageOf } from '../../core/errors';
   import { formatList, formatNumber, plural } from '../../core/format';
+  import { openDialog } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
   import { nameOf, parentOf } from '../../files/item';
   import { t } from '../../language/language';
   import { userPath } from '../../people/contacts';
+  import { isMailOn } from '../../people/invitations';
   import Checkbox from '../../ui/Checkbox.svelte';
   import CopyBox from '../../ui/CopyBox.svelte';
   import EncodingField from '../../ui/EncodingField.svelte';
@@ -18,6 +21,8 @@
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import ImportRows from './ImportRows.svelte';
+  import InviteDialog from './InviteDialog.svelte';
+  import MailIsOff from './MailIsOff.svelte';
 
   const COLUMNS = ['username', 'name', 'email', 'group', 'password'];
   const BYTES_MAX = 2 << 20;
@@ -49,6 +54,18 @@
     wrong || !checked ? [] : [...groups.map(groupCall), ...rows.map(personCall)],
   );
 
+  const mail = liveResource(isMailOn);
+  const newcomers = $derived(
+    rows
+      .filter(({ CreateOnly, Password }) => CreateOnly && !Password)
+      .map(({ Login, Attributes }) => ({
+        login: Login.toLowerCase(),
+        name: Attributes.displayName || Login,
+        email: Attributes.email ?? '',
+      })),
+  );
+  const offersInvitations = $derived(mail.value && newcomers.some(({ email }) => email));
+
   function groupCall(path: string): Call {
     const GroupLabel = nameOf(path);
     return [
@@ -74,6 +91,7 @@
 
   async function onsubmit() {
     const names = [...groups, ...rows.map(({ Login }) => Login)];
+    const people = offersInvitations ? newcomers : undefined;
     try {
       for (const [index, [, path, body]] of calls.entries()) {
         if (isClosed) return;
@@ -87,6 +105,12 @@
       saved = undefined;
       changed();
     }
+    if (!people || isClosed) return;
+    // The next dialog must find the focus back on the button that has opened this one.
+    onclose();
+    await tick();
+    openDialog(InviteDialog, { people });
+    return false;
   }
 </script>
 
@@ -137,7 +161,9 @@
       />
     {:else}<Outcome icon="people">
         {t`This creates ${plural(created, 'account')} and changes ${plural(rows.length - created, 'account')}.`}
+        {#if offersInvitations}{t`Next, you can invite the new people by email.`}{/if}
       </Outcome>{/if}
+    {#if newcomers.length && mail.value === false}<MailIsOff />{/if}
     <ImportRows {rows} />
   {/if}
   {#snippet footer()}

@@ -23,7 +23,9 @@
   import State from '../State.svelte';
   import { DISABLED, lastSignInOf, locksOf } from './accounts';
   import ImportDialog from './ImportDialog.svelte';
+  import InviteDialog from './InviteDialog.svelte';
   import LeaverDialog from './LeaverDialog.svelte';
+  import { canBeInvited, newcomerOf } from './newcomers';
   import OwnerlessHomes from './OwnerlessHomes.svelte';
   import PersonDialog from './PersonDialog.svelte';
   import PersonPanel from './PersonPanel.svelte';
@@ -56,6 +58,11 @@
       name,
       entries: [
         editing(() => openDialog(PersonDialog, { user })),
+        canBeInvited(user) && {
+          label: t`Send an invitation…`,
+          icon: 'mail',
+          run: () => openDialog(InviteDialog, { people: [newcomerOf(user)] }),
+        },
         { label: t`Access and sessions`, icon: 'eye', run: () => (chosenId = user.Uuid) },
         { label: t`Undo changes…`, icon: 'undo', run: () => navigate(undoUrl({ by: user.Login })) },
         {
@@ -100,7 +107,9 @@
 </script>
 
 <Screen title={t`People`}>
-  {#snippet actions()}<button class="btn" onclick={() => openDialog(ImportDialog, {})}>
+  {#snippet actions()}<button class="btn" onclick={() => openDialog(InviteDialog, {})}>
+      <Icon name="mail" />{t`Invite`}
+    </button><button class="btn" onclick={() => openDialog(ImportDialog, {})}>
       <Icon name="upload" />{t`Import`}
     </button><button class="btn btn-main" onclick={() => openDialog(PersonDialog, {})}>
       <Icon name="person-add" />{t`New person`}

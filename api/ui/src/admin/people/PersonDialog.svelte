@@ -1,18 +1,24 @@
 <script lang="ts">
   import { get } from '../../core/api';
+  import { liveResource } from '../../core/changes.svelte';
+  import { plural } from '../../core/format';
   import { randomPassword } from '../../core/forms';
+  import { report, toast } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
   import { session } from '../../core/session.svelte';
   import { t } from '../../language/language';
   import { listRoles, partyOf, PROFILES, userPath, type User } from '../../people/contacts';
+  import { invitePath, isMailOn } from '../../people/invitations';
   import AmountField from '../../ui/AmountField.svelte';
+  import Checkbox from '../../ui/Checkbox.svelte';
   import Checkboxes from '../../ui/Checkboxes.svelte';
   import Problem from '../../ui/Problem.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
-  import { refuseIfChanged, type Call } from '../calls';
+  import { refuseIfChanged, send, type Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import { DISABLED, groupOptions, listGroups, locksOf } from './accounts';
+  import MailIsOff from './MailIsOff.svelte';
 
   let { user, onclose }: { user?: User; onclose: () => void } = $props();
 
@@ -37,6 +43,11 @@
   );
   const order = $derived(roleIds.flatMap((id) => roleNames[id] ?? []));
 
+  const mail = liveResource(async (signal) => (user ? undefined : isMailOn(signal)));
+  let wantsInvitation = $state(true);
+  const canInvite = $derived(!!mail.value && !!attributes.email && !form.locks.includes(DISABLED));
+  const invites = $derived(canInvite && wantsInvitation);
+
   const allButLocks = () => JSON.stringify([attributes, { ...form, locks: [] }, roleIds]);
   const unedited = allButLocks();
 
@@ -59,17 +70,25 @@
         Uuid: user?.Uuid,
         CreateOnly: !user,
         GroupPath: form.group,
-        Password: form.password || undefined,
+        Password: (!invites && form.password) || undefined,
         Attributes,
         Roles: roleIds === storedRoles ? undefined : roleIds.map((Uuid) => ({ Uuid })),
       },
     ];
-    return [account];
+    return invites ? [account, ['POST', invitePath(form.login), {}]] : [account];
   });
 
-  async function check() {
+  async function onsubmit() {
+    const [account, invitation] = calls;
     if (user && roleIds !== storedRoles)
       refuseIfChanged(storedRoles, rolesOf(await get<User>(userPath(user.Login))));
+    await send([account]);
+    // The account exists now, so the form must not be sent again.
+    if (invitation)
+      await report(t`The invitation wasn’t sent`, async () => {
+        await send([invitation]);
+        toast(t`${plural(1, 'invitation is', 'invitations are')} on the way`);
+      });
   }
 </script>
 
@@ -77,7 +96,7 @@
   title={user ? partyOf(user).Label : t`New person`}
   action={user ? t`Save account` : t`Create account`}
   {calls}
-  {check}
+  {onsubmit}
   values={calls}
   {onclose}
 >
@@ -85,12 +104,21 @@
     <TextField label={t`Name`} bind:value={attributes.displayName} />
     <TextField label={t`Username`} required readonly={!!user} bind:value={form.login} />
     <TextField label={t`Email`} type="email" bind:value={attributes.email} />
-    {#if user?.Uuid !== session.user.id && !stored['skep:connector']}<TextField
+    {#if user?.Uuid !== session.user.id && !stored['skep:connector'] && !invites}<TextField
         label={t`Password`}
         placeholder={user && t`Unchanged`}
         bind:value={form.password}
       />{/if}
   </div>
+  {#if mail.value === false}<MailIsOff />
+  {:else if canInvite}<Checkbox
+      label={t`Send an invitation`}
+      hint={t`They choose their own password.`}
+      bind:checked={wantsInvitation}
+    />
+  {:else if mail.value && !attributes.email}<p class="small soft">
+      {t`With an email address, you can send an invitation instead of a password.`}
+    </p>{/if}
   {#if stored['skep:connector']}<p class="small soft">
       {t`The connector ${stored['skep:connector']} overwrites the name, the email address and its own roles.`}
     </p>{/if}
@@ -116,7 +144,7 @@
     label={t`Sign-in`}
     options={{
       [DISABLED]: t`Disabled`,
-      ...(!user && { pass_change: t`Must choose a new password` }),
+      ...(!user && !invites && { pass_change: t`Must choose a new password` }),
     }}
     bind:value={form.locks}
   />

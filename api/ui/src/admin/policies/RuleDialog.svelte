@@ -113,7 +113,7 @@
   />
   {#each rule.subjects.filter((subject) => !(subject in crowds)) as subject}
     <div class="line">
-      <span class="grow"><SubjectName {subject} /></span><IconButton
+      <span class="grow"><SubjectName {subject} withLogin /></span><IconButton
         icon="close"
         small
         label={t`Remove from the rule`}
