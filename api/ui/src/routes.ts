@@ -25,6 +25,7 @@ export async function preloadScreens(isAdmin: boolean) {
   const wanted = Object.keys(screens).filter((name) => isAdmin || name !== 'admin');
   const loads: (() => Promise<unknown>)[] = [
     ...wanted.map((name) => screens[name]),
+    () => import('./files/fields/library'),
     () => import('./people/ExternalDialog.svelte'),
     () => import('./sharing/AddToCellDialog.svelte'),
     () => import('./undo/Undo.svelte'),

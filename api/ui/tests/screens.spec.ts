@@ -27,6 +27,7 @@ const SCREENS: Record<string, string[]> = {
   '/admin/groups': [],
   '/admin/datasources': ['New datasource'],
   '/admin/versioning': ['New policy'],
+  '/admin/fields': ['New field'],
   '/admin/workspaces': ['New workspace'],
   '/admin/people': ['New person', 'Import'],
   '/admin/roles': ['New group', 'New role'],

@@ -12,6 +12,7 @@
   import Overview from './cluster/Overview.svelte';
   import Placement from './cluster/Placement.svelte';
   import RaftGroups from './cluster/RaftGroups.svelte';
+  import Fields from './fields/Fields.svelte';
   import Backups from './operations/Backups.svelte';
   import ClusterSettings from './operations/ClusterSettings.svelte';
   import Jobs from './operations/Jobs.svelte';
@@ -32,6 +33,7 @@
       { id: 'groups', label: t`Raft groups`, icon: 'crown', View: RaftGroups },
       { id: 'datasources', label: t`Datasources`, icon: 'database', View: Datasources },
       { id: 'versioning', label: t`Versioning`, icon: 'versions', View: Versioning },
+      { id: 'fields', label: t`Fields`, icon: 'list', View: Fields },
     ],
     [t`People and access`]: [
       { id: 'workspaces', label: t`Workspaces`, icon: 'workspace', View: Workspaces },

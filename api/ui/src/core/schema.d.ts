@@ -456,6 +456,16 @@ export interface components {
             Roles?: components["schemas"]["idmRole"][];
             Uuid: string;
         };
+        idmUserMetaNamespace: {
+            Indexable: boolean;
+            JsonDefinition: string;
+            Label: string;
+            Namespace: string;
+            Order: number;
+            Policies: components["schemas"]["serviceResourcePolicy"][];
+            PoliciesContextEditable: boolean;
+            Revision: string;
+        };
         idmWorkspace: {
             Attributes: string;
             Description: string;

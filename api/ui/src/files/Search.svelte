@@ -36,7 +36,10 @@
   const filters = $derived(
     [...route.query].filter(([name, value]) => value && Object.hasOwn(FILTERS, name)),
   );
-  const isAsked = $derived(text.trim() || tag || author || filters.length);
+  const fields = $derived(
+    [...route.query].filter(([name, value]) => !at && value && name.startsWith('usermeta-')),
+  );
+  const isAsked = $derived(text.trim() || tag || author || filters.length || fields.length);
   const found = liveSearch(
     () =>
       isAsked
@@ -48,6 +51,7 @@
           )
         : undefined,
     () => at,
+    () => fields,
   );
   // Counts and passages read much more, so they follow the search instead of delaying it.
   const counted = resource(async (signal) => {
@@ -69,7 +73,7 @@
   const atLeast = (count = 0) => `${formatNumber(count)}${counts?.HasMore ? '+' : ''}`;
   const summary = $derived.by(() => {
     const shown = plural(items.length, 'result');
-    if (items.length < RESULTS_MAX) return shown;
+    if (items.length < RESULTS_MAX || fields.length) return shown;
     return counts ? t`The first ${shown} of ${atLeast(counts.All)}` : t`The first ${shown}`;
   });
 
@@ -163,12 +167,18 @@
             <Icon small name="tag" /><bdi class="clip">{Value}</bdi> ({atLeast(Count)})
           </button>
         {/each}
+        {#await import('./fields/library') then { FieldFilters }}
+          <FieldFilters onchange={search} />
+        {:catch error}<Problem {error} />{/await}
       {/if}
       <span class="small soft" role="status">
         {summary}
       </span>
     </div>
     <MissingResults answer={found.value?.answer} />
+    {#each found.value?.gaps ?? [] as gap}<p class="note note-top is-warn" role="status">
+        {gap}
+      </p>{/each}
     <Problem error={found.error} retry={found.refresh} />
     {#snippet empty()}
       {#if found.value && !found.error}

@@ -69,6 +69,9 @@
     <Icon name="lock" />{t`Locked by ${lock.Owner} since ${formatMoment(Number(lock.TakenAt))}`}
   </p>
 {/each}
+{#await import('../fields/library') then { ItemFields }}
+  {#if full.value}<ItemFields item={full.value} canEdit={!!canEdit} onedited={full.refresh} />{/if}
+{:catch error}<Problem {error} />{/await}
 <form class="line wrap" {onsubmit}>
   {#each tagsOf(full.value ?? item) as tag (tag)}
     <span class="chip">
