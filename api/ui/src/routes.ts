@@ -27,6 +27,7 @@ export async function preloadScreens(isAdmin: boolean) {
     ...wanted.map((name) => screens[name]),
     () => import('./files/fields/library'),
     () => import('./people/ExternalDialog.svelte'),
+    () => import('./upload/extract/ExtractDialog.svelte'),
     () => import('./sharing/AddToCellDialog.svelte'),
     () => import('./undo/Undo.svelte'),
     () => import('./files/preview/readers'),

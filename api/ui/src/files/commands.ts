@@ -19,6 +19,7 @@ import {
   canShare,
   deletedFrom,
   describe,
+  extensionOf,
   isFavourite,
   isWithin,
   lockedBy,
@@ -155,6 +156,13 @@ function changeCommands(items: Item[], listing?: Listing): Command[] {
       run: () => chooseTarget('move', items),
     },
     { label: t`Copy…`, icon: 'copy', when: true, run: () => chooseTarget('copy', items) },
+    {
+      label: t`Extract…`,
+      icon: 'archive',
+      when: items.length === 1 && !item.isFolder && extensionOf(item) === 'zip',
+      run: async () =>
+        openDialog((await import('../upload/extract/ExtractDialog.svelte')).default, { item }),
+    },
     {
       label: areFavourites ? t`Remove from favourites` : t`Add to favourites`,
       icon: 'star',

@@ -7,7 +7,7 @@ import type { Choice } from '../files/dialogs/ClashDialog.svelte';
 import { freePath } from '../files/operations';
 import type { Destination } from './destination';
 import type { Source } from './sources';
-import { Transfer } from './transfer';
+import { Transfer, type StreamedFile } from './transfer';
 
 const RUNNING_MAX = 3;
 const DRAW_MS = 250;
@@ -37,7 +37,7 @@ class UploadQueue {
   #timer: number | undefined;
 
   add(
-    file: File,
+    file: File | StreamedFile,
     destination: Destination,
     below: string,
     { source, replaces = '', ...options }: UploadOptions = {},

@@ -29,6 +29,13 @@ type Progress = Schema<'skepUpload'>;
 const WHOLE_BYTES_MAX = 1 << 20;
 const PART_BYTES = 8 << 20;
 
+/** A file whose bytes are made as they are read, so it is best read from its start to its end. */
+export interface StreamedFile extends Pick<File, 'name' | 'size' | 'lastModified'> {
+  read(from: number, to: number, signal?: AbortSignal): Promise<Blob>;
+  /** Frees its memory until the next read. */
+  release(): void;
+}
+
 export class Transfer {
   sentBytes = 0;
   /** The reason why the transfer is waiting to try again. */
@@ -38,9 +45,10 @@ export class Transfer {
   #id: string | undefined;
   /** The digest of the file's first parts, by their number. */
   #digests: Uint8Array[] = [new Uint8Array(32)];
+  #signal: AbortSignal | undefined;
 
   constructor(
-    readonly file: File,
+    readonly file: File | StreamedFile,
     public path: string,
     readonly destination: Destination,
     readonly source?: Source,
@@ -48,6 +56,15 @@ export class Transfer {
 
   /** Sends the file, and waits out failures. Returns the item that is in its way, if any. */
   async run(signal: AbortSignal): Promise<Item | undefined> {
+    this.#signal = signal;
+    try {
+      return await this.#persist(signal);
+    } finally {
+      if (!(this.file instanceof File)) this.file.release();
+    }
+  }
+
+  async #persist(signal: AbortSignal) {
     for (let retry = 0; ; retry++) {
       try {
         return await this.#attempt({ signal, once: true });
@@ -68,7 +85,7 @@ export class Transfer {
 
   async #attempt(options: RequestOptions) {
     // A file that has changed or vanished would otherwise look like a network failure.
-    await this.file.slice(0, 1).arrayBuffer();
+    if (this.file instanceof File) await this.file.slice(0, 1).arrayBuffer();
     const headers = await this.#conditions();
     try {
       if (this.file.size <= WHOLE_BYTES_MAX) await this.#sendWhole({ ...options, headers });
@@ -99,7 +116,7 @@ export class Transfer {
     if (existing.size !== this.file.size) return false;
     const hash = blake3.create();
     for (let from = 0; from < this.file.size; from += WHOLE_BYTES_MAX) {
-      hash.update(await bytesOf(this.file.slice(from, from + WHOLE_BYTES_MAX)));
+      hash.update(await bytesOf(await this.#slice(from, from + WHOLE_BYTES_MAX)));
     }
     return bytesToHex(hash.digest()) === noteOf(existing, 'skep:blake3');
   }
@@ -107,7 +124,7 @@ export class Transfer {
   async #sendWhole(options: RequestOptions) {
     const onProgress = (bytes: number) => (this.sentBytes = bytes);
     // A slice has no media type, so the server guesses it as it does for larger files.
-    await put(`/a/skep/files/${encodePath(this.path)}`, this.file.slice(), {
+    await put(`/a/skep/files/${encodePath(this.path)}`, await this.#slice(0, this.file.size), {
       ...options,
       onProgress,
     });
@@ -128,8 +145,9 @@ export class Transfer {
         'x-skep-digest': await this.#digest(part + 1),
       };
       const onProgress = (bytes: number) => (this.sentBytes = part * PART_BYTES + bytes);
+      const body = await this.#part(part);
       await Promise.all([
-        put(uploadUrl(id, this.path), this.#part(part), { ...options, headers, onProgress }),
+        put(uploadUrl(id, this.path), body, { ...options, headers, onProgress }),
         this.#digest(Math.min(part + 2, parts)),
       ]);
       this.obstacle = undefined;
@@ -156,17 +174,23 @@ export class Transfer {
   #open(options: RequestOptions) {
     const wanted = { Path: this.path, Size: this.file.size, PartBytes: PART_BYTES };
     return post<Progress>('/a/skep/uploads', wanted, options).catch((error) => {
-      if (!hasCode(error, 'limit-reached')) throw error;
+      // A streamed file may be too large to hold in memory as a whole.
+      if (!hasCode(error, 'limit-reached') || !(this.file instanceof File)) throw error;
     });
   }
 
   #part(number: number) {
-    return this.file.slice(number * PART_BYTES, (number + 1) * PART_BYTES);
+    return this.#slice(number * PART_BYTES, (number + 1) * PART_BYTES);
+  }
+
+  async #slice(from: number, to: number) {
+    const { file } = this;
+    return file instanceof File ? file.slice(from, to) : file.read(from, to, this.#signal);
   }
 
   async #digest(parts: number) {
     for (let part = this.#digests.length - 1; part < parts; part++) {
-      const bytes = await bytesOf(this.#part(part));
+      const bytes = await bytesOf(await this.#part(part));
       // Browsers offer their own, faster SHA-256 only to secure origins.
       const hash = crypto.subtle
         ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes))

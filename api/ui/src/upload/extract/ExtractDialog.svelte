@@ -1,0 +1,110 @@
+<!-- Checks a zip archive, and asks for the folder that gets its contents. -->
+<script lang="ts">
+  import { formatBytes, plural } from '../../core/format';
+  import { toast } from '../../core/overlays.svelte';
+  import { resource } from '../../core/resource.svelte';
+  import { session, workspaceOf } from '../../core/session.svelte';
+  import ItemChooser from '../../files/dialogs/ItemChooser.svelte';
+  import {
+    locationOf,
+    nameOf,
+    parentOf,
+    RECYCLE_BIN,
+    splitName,
+    type Item,
+  } from '../../files/item';
+  import { freePath } from '../../files/operations';
+  import { decodeNames, NAME_ENCODINGS } from '../../files/preview/archive-names';
+  import { t } from '../../language/language';
+  import Dialog from '../../ui/Dialog.svelte';
+  import EncodingField from '../../ui/EncodingField.svelte';
+  import Fold from '../../ui/Fold.svelte';
+  import Outcome from '../../ui/Outcome.svelte';
+  import Problem from '../../ui/Problem.svelte';
+  import Skeleton from '../../ui/Skeleton.svelte';
+  import TextField from '../../ui/TextField.svelte';
+  import { extract, rangesOf } from './extract';
+  import { planOf, type Plan } from './plan';
+  import { readTable } from './table';
+  import { worded } from './wording';
+
+  const EXAMPLES_MAX = 3;
+
+  let { item, onclose }: { item: Item; onclose: () => void } = $props();
+
+  let parent = $derived(parentOf(item.path));
+  let typedName = $state<string>();
+  let chosenEncoding = $state('');
+
+  const table = resource((signal) => readTable(rangesOf(item, signal), item.size));
+  const { names, encoding } = $derived(
+    decodeNames(table.value?.map(({ name }) => name) ?? [], chosenEncoding),
+  );
+  const { plan, refusal } = $derived.by((): { plan?: Plan; refusal?: unknown } => {
+    try {
+      return { plan: table.value && planOf(table.value, names), refusal: worded(table.error) };
+    } catch (error) {
+      return { refusal: worded(error) };
+    }
+  });
+  const canEdit = $derived(!!workspaceOf(parent)?.canEdit);
+  const suggestion = resource(async () => {
+    if (!plan || !canEdit) return '';
+    const wanted = plan.top && plan.top !== RECYCLE_BIN ? plan.top : splitName(item).stem;
+    return nameOf(await freePath(`${parent}/${wanted}`, true).catch(() => wanted));
+  });
+  const name = $derived(typedName ?? suggestion.value ?? '');
+  const isEmpty = $derived(plan && !plan.top && !plan.files.length && !plan.emptyFolders.length);
+  const examples = $derived(names.filter((it) => /[^ -~]/.test(it)).slice(0, EXAMPLES_MAX));
+
+  async function onsubmit() {
+    const folder = name.trim();
+    if (!folder || folder.includes('/'))
+      throw new Error(t`A name can't be empty or contain a slash`);
+    await extract(item, plan!, `${parent}/${folder}`);
+    if (!plan?.files.length) toast(t`${item.name} extracted`);
+  }
+</script>
+
+{#snippet chooser()}
+  <ItemChooser workspaces={session.workspaces.filter((it) => it.canEdit)} bind:folder={parent} />
+{/snippet}
+
+<Dialog
+  title={t`Extract ${item.name}`}
+  action={t`Extract`}
+  disabled={!plan || isEmpty || !canEdit || (typedName === undefined && suggestion.loading)}
+  {onsubmit}
+  {onclose}
+>
+  <Problem error={refusal} />
+  {#if isEmpty}<p>{t`This archive has nothing to extract.`}</p>
+  {:else if plan}
+    <TextField
+      label={t`Folder`}
+      dir="auto"
+      required
+      bind:value={() => name, (typed) => (typedName = typed)}
+      {@attach (input: HTMLElement) => input.focus()}
+    />
+    {#if workspaceOf(item.path)?.canEdit}<Fold label={t`Choose another place`}>
+        {@render chooser()}
+      </Fold>{:else}{@render chooser()}{/if}
+    {#if encoding !== 'UTF-8' || chosenEncoding}
+      <ul class="small anywhere" aria-label={t`Names`}>
+        {#each examples as example, index (index)}<li><bdi>{example}</bdi></li>{/each}
+      </ul>
+      <EncodingField used={encoding} offered={NAME_ENCODINGS} bind:chosen={chosenEncoding} />
+    {/if}
+    {#if plan.renamed || plan.links}<p class="note is-warn">
+        {#if plan.renamed}{t`${plural(plan.renamed, 'file gets', 'files get')} another name, because the archive repeats it or it isn’t allowed.`}{/if}
+        {#if plan.links}{t`${plural(plan.links, 'symbolic link is', 'symbolic links are')} left out.`}{/if}
+      </p>{/if}
+    {#if canEdit}<Outcome icon="folder">
+        <b class="strong anywhere">
+          {t`${locationOf(`${parent}/${name}`)} › ${name} gets ${plural(plan.files.length, 'file')} (${formatBytes(plan.bytes)}).`}
+        </b>
+        {t`Keep this page open, and the archive where it is, until they have arrived.`}
+      </Outcome>{/if}
+  {:else if !refusal}<Skeleton />{/if}
+</Dialog>

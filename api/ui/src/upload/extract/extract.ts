@@ -1,0 +1,72 @@
+// Hands the files of an archive to the upload queue. Each is inflated only when its turn comes.
+
+import { post } from '../../core/api';
+import { changed } from '../../files/changes';
+import { readBytes } from '../../files/content';
+import { nameOf, parentOf, type Item } from '../../files/item';
+import { Destination } from '../destination';
+import { uploads } from '../queue.svelte';
+import type { StreamedFile } from '../transfer';
+import { inBlocks } from './blocks';
+import { MemberReader } from './member-reader';
+import { checkLength, type Plan } from './plan';
+import type { ReadRange } from './table';
+import { worded } from './wording';
+
+const FOLDERS_PER_REQUEST = 250;
+
+export const rangesOf =
+  (archive: Item, signal = new AbortController().signal): ReadRange =>
+  (from, length) =>
+    readBytes(archive, length, signal, from);
+
+/** Returns once the folders are there and the files are queued. `target` may exist already. */
+export async function extract(archive: Item, { files, emptyFolders }: Plan, target: string) {
+  const folders = [target, ...emptyFolders.map((path) => `${target}/${path}`)];
+  try {
+    folders.forEach(checkLength);
+    for (const { path } of files) checkLength(`${target}/${path}`);
+  } catch (error) {
+    throw worded(error);
+  }
+  while (folders.length) {
+    const some = folders.splice(0, FOLDERS_PER_REQUEST);
+    const Nodes = some.map((Path) => ({ Path, Type: 'COLLECTION' }));
+    await post('/a/tree/create', { Nodes, Recursive: true });
+  }
+  changed(target);
+  // With the parent as their destination, all files share one line in the tray.
+  const destination = new Destination(parentOf(target));
+  const read = inBlocks(rangesOf(archive), archive.size);
+  for (const { path, member } of files) {
+    const file = new ExtractedFile(nameOf(path), new MemberReader(member, read));
+    uploads.add(file, destination, `${nameOf(target)}/${path}`);
+  }
+}
+
+class ExtractedFile implements StreamedFile {
+  constructor(
+    readonly name: string,
+    readonly reader: MemberReader,
+  ) {}
+
+  get size() {
+    return this.reader.member.size;
+  }
+
+  get lastModified() {
+    return this.reader.member.modifiedMs;
+  }
+
+  async read(from: number, to: number, signal?: AbortSignal) {
+    try {
+      return new Blob([await this.reader.read(from, to, signal)]);
+    } catch (error) {
+      throw worded(error);
+    }
+  }
+
+  release() {
+    this.reader.release();
+  }
+}
