@@ -39,6 +39,6 @@ for (const name of frames)
   check('the reader of office documents', gzipped(`dist/_/a/${name}`), 120);
 
 const all = readdirSync('dist', { recursive: true }).filter((name) =>
-  /\w\.(?!br$|gz$)\w+$/.test(name),
+  /[\w-]\.(?!br$|gz$)\w+$/.test(name),
 );
 check('everything, with Brotli', sum(all, smallest), 1536);

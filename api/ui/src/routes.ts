@@ -25,6 +25,7 @@ export async function preloadScreens(isAdmin: boolean) {
   const wanted = Object.keys(screens).filter((name) => isAdmin || name !== 'admin');
   const loads: (() => Promise<unknown>)[] = [
     ...wanted.map((name) => screens[name]),
+    () => import('./sharing/LinkDialog.svelte'),
     () => import('./files/fields/library'),
     () => import('./people/ExternalDialog.svelte'),
     () => import('./upload/extract/ExtractDialog.svelte'),

@@ -7,7 +7,7 @@ import { session, workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
 import { displayNameOf } from '../people/names.svelte';
 import { askToAdd } from '../sharing/adding';
-import LinkDialog from '../sharing/LinkDialog.svelte';
+import { openLinkDialog } from '../sharing/link-dialog';
 import ShareDialog from '../sharing/ShareDialog.svelte';
 import { undoUrl } from '../undo/address';
 import { chooseNewVersion } from '../upload/new-version';
@@ -118,7 +118,7 @@ function shareCommands(items: Item[]): Command[] {
       label: t`Public link…`,
       icon: 'globe',
       when: areShareable && isOne,
-      run: () => openDialog(LinkDialog, { item }),
+      run: () => openLinkDialog({ item }),
     },
     {
       label: t`Copy link`,

@@ -6,7 +6,7 @@
   import Icon from '../ui/Icon.svelte';
   import { accessTo, describeAccess } from './access';
   import { askToAdd } from './adding';
-  import LinkDialog from './LinkDialog.svelte';
+  import { openLinkDialog } from './link-dialog';
   import ShareDialog from './ShareDialog.svelte';
   import ShareList from './ShareList.svelte';
 
@@ -29,7 +29,7 @@
       <button class="btn btn-s" onclick={() => askToAdd({ items: [item] })}>
         <Icon name="plus" small />{t`Add to a cell…`}
       </button>
-      <button class="btn btn-s" onclick={() => openDialog(LinkDialog, { item })}>
+      <button class="btn btn-s" onclick={() => openLinkDialog({ item })}>
         <Icon name="link" small />{t`Public link`}
       </button>
     </div>

@@ -7,7 +7,7 @@ import { session } from '../core/session.svelte';
 import { t } from '../language/language';
 import VisibilityDialog from '../people/VisibilityDialog.svelte';
 import { deleteCell, leave, turnOff } from './ending';
-import LinkDialog from './LinkDialog.svelte';
+import { openLinkDialog } from './link-dialog';
 import ShareDialog from './ShareDialog.svelte';
 import { addressOf, isLink, reread, type Cell, type Link } from './shares';
 
@@ -56,7 +56,7 @@ export function commandsOf(share: Cell | Link): MenuEntry[] {
 
 export function openShare(share: Cell | Link) {
   if (!isLink(share)) openDialog(ShareDialog, { items: [], cell: share });
-  else openDialog(LinkDialog, { link: share });
+  else void openLinkDialog({ link: share });
 }
 
 function showVisibility(share: Cell | Link) {
