@@ -10,17 +10,19 @@ test('a page that moves to another host ends its session first @long', async ({
   cluster,
 }) => {
   const ana = await admin.createUser('Ana');
-  const other = new URL(cluster.nodes[1]!.api);
+  const other = new URL(cluster.nodes[1].api);
   other.hostname = 'localhost';
   const amend = (path: string, fields: object) =>
-    page.route(cluster.nodes[0]!.api + path, async (route) => {
+    page.route(cluster.nodes[0].api + path, async (route) => {
       const response = await route.fetch().catch(() => undefined);
       if (!response) return route.abort();
-      await route.fulfill({ response, json: { ...(await response.json()), ...fields } });
+      const json = { ...((await response.json()) as object), ...fields };
+      await route.fulfill({ response, json });
     });
   await amend('/a/skep/start', { Nodes: [other.origin] });
   await amend('/a/frontend/session', { ExpiresIn: 4 });
-  const sessions = async () => (await ana.call('GET', '/a/skep/sessions')).Sessions;
+  const sessions = async () =>
+    ((await ana.call('GET', '/a/skep/sessions')) as { Sessions: object[] }).Sessions;
 
   await signIn(page, ana, '/me/sessions');
   await expect(page.getByRole('button', { name: 'Sign out all others' })).toBeVisible();

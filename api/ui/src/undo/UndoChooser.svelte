@@ -96,7 +96,7 @@
 {:else}
   <h2>{t`Whose changes?`}</h2>
   <Loaded resource={authors}>
-    {#snippet children({ Authors, Complete })}
+    {#snippet children({ Authors, Complete }: Schema<'UndoAuthors'>)}
       <ul class="people">
         {#each Authors as row (row.By + row.Link + row.Credential)}
           <li>

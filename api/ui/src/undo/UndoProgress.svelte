@@ -25,7 +25,7 @@
 </script>
 
 <Loaded resource={job}>
-  {#snippet children(undo)}
+  {#snippet children(undo: UndoReport)}
     {const isDone = $derived(undo.Status === 'Finished')}
     {const mood = $derived(isRunning(undo) ? '' : isDone ? 'good' : 'warn')}
     <p class={['note', mood && `is-${mood}`]} role="status">
