@@ -116,7 +116,19 @@ fn has_same_parts(current: &SystemView, local: &SystemView) -> bool {
     parts(current) == parts(local)
 }
 
+/// Warns first of all if the read of the system group has failed because this node was removed.
+fn warn_if_removed(status: &mut ClusterStatus, error: Option<impl ToString>) {
+    if error.is_some_and(|error| error.to_string().contains(REMOVED)) {
+        status.warnings.insert(0, NODE_REMOVED.to_owned());
+    }
+}
+
 impl StatusSource {
+    fn now_seconds(&self) -> u64 {
+        let micros = self.metadata.cluster_time();
+        micros.unwrap_or_else(|| crate::clock::System.now_micros()) / 1_000_000
+    }
+
     /// Collects the current status of the cluster.
     pub async fn gather(&self) -> ClusterStatus {
         let system = self.metadata.system_stale();
@@ -173,8 +185,7 @@ impl StatusSource {
         status.growth = *self.growth.borrow();
         status.removed_nodes = rows::removed_nodes(&system);
         reports.into_iter().for_each(|report| report.add_to(&mut status));
-        let now = self.metadata.cluster_time().unwrap_or_else(|| crate::clock::System.now_micros());
-        expiry::add_to(&mut status, now / 1_000_000);
+        expiry::add_to(&mut status, self.now_seconds());
         waiting::add_to(&mut status, &map);
         workers::sum_up(&mut status, &map, &counted);
         voters::check(&mut status, &current, &VoterTargets::read(&system).unwrap_or_default());
@@ -188,9 +199,7 @@ impl StatusSource {
         status.settled &= status.full_redundancy;
         parts::advise(&mut status, &system);
         margin::add_to(&mut status, &current);
-        if current_system.is_err_and(|error| error.to_string().contains(REMOVED)) {
-            status.warnings.insert(0, NODE_REMOVED.to_owned());
-        }
+        warn_if_removed(&mut status, current_system.err());
         status
     }
 
