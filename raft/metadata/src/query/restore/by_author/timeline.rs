@@ -244,7 +244,10 @@ impl<'a> Timeline<'a> {
         let Some(change) = self.at(entry, last.located.current.changed_at)? else {
             return Ok(None);
         };
-        let is_set_aside = last.records.first().is_some_and(|own| own.set_aside_at == change.stamp);
+        let maker = self.maker(entry, Some(change.clone()), &EntryShape::of_last(last))?;
+        // The same command may have gone on to return the entry, which then has an earlier maker.
+        let is_set_aside = last.records.first().is_some_and(|own| own.set_aside_at == change.stamp)
+            && maker.as_ref().is_some_and(|maker| maker.stamp == change.stamp);
         let is_in_bin = last.records.get(1).is_some_and(|parent| parent.is_bin());
         if ((change.by == ChangedBy::Expiry && is_in_bin)
             || (change.by == ChangedBy::Undo && is_set_aside))
@@ -253,7 +256,7 @@ impl<'a> Timeline<'a> {
             let earlier = self.at(entry, former.was.changed_at)?;
             return self.maker(entry, earlier, &EntryShape::of_former(self.state, Some(&*former))?);
         }
-        self.maker(entry, Some(change), &EntryShape::of_last(last))
+        Ok(maker)
     }
 
     /// Returns true if the author has changed the entry again after `change`.
