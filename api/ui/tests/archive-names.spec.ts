@@ -69,7 +69,10 @@ withoutCluster('names in Unicode are never guessed', async () => {
   expect(decodeNames(namesIn(zip), '', []).names).toEqual(['ab.txt']);
 });
 
-test('a zip from Windows shows its names, and offers other encodings', async ({ page, admin }) => {
+test('a zip from Windows shows its names, and offers other encodings @long', async ({
+  page,
+  admin,
+}) => {
   await openFolder(page, admin, { 'a.zip': await zipWith(MARCH_IN_850) });
   await preview(page, 'a.zip');
   await expect(page.getByRole('cell').first()).toHaveText('Übersicht März.txt');

@@ -121,7 +121,7 @@ test.describe('on a phone', () => {
     await expect(title).toHaveText('b.txt');
   });
 
-  test('Back closes the chat and the details', async ({ page, admin }) => {
+  test('Back closes the chat and the details @long', async ({ page, admin }) => {
     const ana = await admin.createUser('Ana');
     const cell = await createCell(ana, [await folderWith(ana, { plan: '' })]);
     await signIn(page, ana, `/f/${cell.Slug}`);

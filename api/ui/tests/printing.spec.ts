@@ -53,7 +53,7 @@ async function printed(page: Page, name: string) {
   return sheetsOf(page, name);
 }
 
-test('a PDF prints one sheet for each page', async ({ page, admin }) => {
+test('a PDF prints one sheet for each page @long', async ({ page, admin }) => {
   await openFolder(page, admin, { 'a.pdf': pdfOf('595 842', '842 595', '612 792', '595 842') });
   await preview(page, 'a.pdf');
   await expect(button(page, 'Print')).toBeVisible();

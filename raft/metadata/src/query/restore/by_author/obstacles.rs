@@ -83,8 +83,8 @@ impl UndoPlanner<'_> {
         Ok(false)
     }
 
-    /// Returns the last state of an implicit folder that went with its last key. Whoever deleted
-    /// that key has not meant the folder.
+    /// Returns the last state of an implicit folder that went with its last key. The user who
+    /// deleted that key did not mean the folder.
     fn before_vanishing(
         &mut self,
         folder: &LastPlace,

@@ -1,6 +1,6 @@
 //! Looks through earlier undos. An undo is nobody's work: it only brings back a state, and that
-//! state belongs to whoever made it. So an undo can follow one that was too short, was taken back,
-//! or concerned another author.
+//! state belongs to the author who made it. So an undo can follow one that was too short, was taken
+//! back, or concerned another author.
 
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
