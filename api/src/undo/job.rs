@@ -154,12 +154,17 @@ impl<'a> UndoRun<'a> {
                 {
                     return Ok(());
                 }
-            } else if let Some(proof) = if_allowed(proof)?
-                && self.needs_consent(&view, proof.subject(), &page)?
-            {
-                self.checkpoint.tally.needs_consent = true;
-                if !self.parameters.dry_run && !self.parameters.into_shares {
-                    return Err(consent_missing());
+            } else if let Some(proof) = if_allowed(proof)? {
+                if self.needs_consent(&view, proof.subject(), &page)? {
+                    self.checkpoint.tally.needs_consent = true;
+                    if !self.parameters.dry_run && !self.parameters.into_shares {
+                        return Err(consent_missing());
+                    }
+                }
+            } else if self.parameters.dry_run {
+                for step in page.steps.drain(..) {
+                    let path = self.workspaces.shown(datasource, step.path.as_ref());
+                    self.checkpoint.tally.add_conflict(UndoObstacle::Refused, path, None);
                 }
             }
         }

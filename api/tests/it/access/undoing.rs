@@ -119,8 +119,10 @@ async fn changes_in_a_workspace_that_has_become_read_only_are_conflicts() {
     office.expect(ana, "PUT common-files/a.txt bad 204").await;
     office.set(&ana.id, "read", "common-files").await;
     office.expect(ana, "PUT common-files/a.txt worse 403").await;
-    let done = undo(&office, ana, json!({"Since": since})).await;
-    assert_eq!(column(&done["Conflicts"], "/Reason"), ["Refused"], "{done}");
+    for is_preview in [true, false] {
+        let done = undo(&office, ana, json!({"Since": since, "DryRun": is_preview})).await;
+        assert_eq!(column(&done["Conflicts"], "/Reason"), ["Refused"], "{done}");
+    }
     let of_bob = json!({"By": bob.login, "Since": since, "Path": "common-files"});
     assert_eq!(node.status_as(ana, "POST", UNDO, of_bob).await, 403);
     assert_eq!(content(&office, "common-files/a.txt").await, "bad");

@@ -80,8 +80,9 @@ pub(crate) enum OffsiteError {
     #[error("{} is not empty, and nothing is ever overwritten; use an empty folder", .0.display())]
     NotEmpty(PathBuf),
     #[error(
-        "this node holds an earlier restore with another master key. Continue that one, or give \
-         up its data: move {} to a safe place, empty {folders}, and repeat this command",
+        "this node holds an earlier restore with another master key. To continue that one, use \
+         --new-key only if it did. To give up its data, move {} to a safe place, empty \
+         {folders}, and repeat this command",
         key_file.display()
     )]
     OtherRestore { key_file: PathBuf, folders: String },
