@@ -329,6 +329,10 @@ pub(crate) const AUDIT_LINES_READ_MAX: u64 = 10_000;
 
 /// The maximum length of the organisation's logo as a data URL.
 pub const LOGO_BYTES_MAX: usize = 64 * 1024;
+/// The maximum number of the organisation's links.
+pub const ORGANISATION_LINKS_MAX: usize = 4;
+/// The maximum length of the address of such a link.
+pub const ORGANISATION_URL_BYTES_MAX: usize = 1_024;
 /// The maximum number of stored policy groups.
 pub(crate) const POLICY_GROUPS_MAX: u64 = 256;
 /// The maximum encoded size of a policy group.
