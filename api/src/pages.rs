@@ -1,5 +1,6 @@
 //! The front ends for browsers: the web page, and the pages that work without JavaScript.
 
+mod formats;
 pub(crate) mod language;
 pub(crate) mod organisation;
 pub mod page;

@@ -38,7 +38,6 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::{charged, reserve_page};
 use crate::exchange::form_upload;
 use crate::exchange::media_type::accepts;
-use crate::exchange::wire::RestFailure;
 use crate::request::body::read_whole;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
@@ -71,9 +70,7 @@ async fn handle(
     let mut response = match Box::pin(serve(&app, address, &parts, body, &context)).await {
         Ok(response) => response,
         Err(failure) if action == "dav" => dav::link::refusal(&failure, &parts.method, hash),
-        Err(failure) if ReaderQuery::of(&parts.uri).is_some() => {
-            RestFailure(failure).into_response()
-        }
+        Err(failure) if ReaderQuery::of(&parts.uri).is_some() => reading::refusal(failure),
         Err(failure) => pages::failure(failure, hash, &context.facts.host),
     };
     let headers = response.headers_mut();

@@ -1,10 +1,15 @@
 //! The calls that the web page needs beyond those of Cells. Any other client may use them too.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
+use crate::service::language::Language;
+use crate::service::organisation::accent;
+use crate::service::people::attributes::language_of;
 
 pub(crate) mod bins;
 pub(crate) mod buckets;
@@ -61,6 +66,12 @@ pub(crate) struct StartResponse {
     /// The origins through which a client can continue when its node fails.
     nodes: Vec<String>,
     organisation: organisation::OrganisationMessage,
+    /// The CSS variables that the organisation's accent colour sets, by name.
+    shades: BTreeMap<String, String>,
+    /// The tag of the caller's language. It is empty if the account has none of `Languages`.
+    language: String,
+    /// The tags of the languages of mails, sign-in pages and links.
+    languages: Vec<String>,
 }
 
 /// A workspace or cell that the caller can open.
@@ -105,6 +116,9 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         skip_recycle: seen.record.skip_recycle,
         has_chat: seen.record.chat != 0,
     });
+    let stored = organisation::stored(&caller)?;
+    let shades = accent::shades(&stored.accent).into_iter();
+    let language = user.as_ref().and_then(language_of).map_or("", Language::tag);
     Ok(answer(StartResponse {
         uuid: caller.user().to_string(),
         login: caller.login().to_owned(),
@@ -112,7 +126,10 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         is_admin: caller.is_admin(),
         quota_bytes: caller.who().quota().0.to_string(),
         workspaces: workspaces.collect(),
-        organisation: organisation::stored(&caller)?.into(),
+        organisation: organisation::OrganisationMessage::of(&caller, stored),
+        shades: shades.map(|(name, value)| (name.to_owned(), value)).collect(),
+        language: language.to_owned(),
+        languages: Language::tags().into_iter().map(str::to_owned).collect(),
         nodes: crate::exchange::peers::origins(caller.app()),
     }))
 }

@@ -20,6 +20,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::RecordId;
 
+use super::people::attributes::language_of;
 use super::system_turns::CommandLane;
 use super::{Service, id_bytes};
 use crate::auth::rights::{Administer, Authorized, Cluster};
@@ -28,6 +29,7 @@ use crate::limits;
 use crate::ports::outside::error_line;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
+use crate::service::language::Language;
 
 pub(crate) const MESSAGE_PURPOSE: &str = "mail";
 pub(crate) const PASSWORD_PURPOSE: &str = "SMTP password";
@@ -118,13 +120,15 @@ impl Service {
     /// Sends a mail at once, so that the administrator sees the SMTP server's answer.
     pub(crate) async fn send_test_mail(
         &self,
-        _proof: Authorized<Administer, Cluster>,
+        proof: Authorized<Administer, Cluster>,
         view: &SystemView,
         to: String,
     ) -> Result<(), Failure> {
         let settings = settings_of(view)?;
-        let text = "Your mail settings work. Links in mails will start with:".to_owned();
-        let mail = Mail { to, subject: "Test from Skep".to_owned(), text, path: "/".to_owned() };
+        let language = language_for(self, view.user(proof.who().identity().user)?.as_ref());
+        let subject = language.text("Test from Skep").to_owned();
+        let text = language.text("Your mail settings work. Links in mails will start with:");
+        let mail = Mail { to, subject, text: text.to_owned(), path: "/".to_owned() };
         let mail = self.compose(&settings, &mail);
         let mail = mail.ok_or_else(|| bad_request("To: this is not an email address"))?;
         self.deliver(&settings, &mail, limits::SMTP_TEST_ACCEPT_WAIT)
@@ -154,8 +158,11 @@ impl Service {
         if !mail.path.is_empty() {
             text = format!("{text}\n\n{}{}\n", settings.site_url, mail.path);
         }
-        if let Some(name) = organisation {
-            text = format!("{}\n\n-- \n{name}\n", text.trim_end());
+        let links = self.metadata().system_stale().organisation().unwrap_or_default().links;
+        let links = links.iter().map(|link| format!("{}: {}", link.label, link.url));
+        let signature: Vec<String> = organisation.into_iter().chain(links).collect();
+        if !signature.is_empty() {
+            text = format!("{}\n\n-- \n{}\n", text.trim_end(), signature.join("\n"));
         }
         let message = Message::builder()
             .message_id(Some(format!("<{id}@{}>", from.email.domain())))
@@ -182,6 +189,16 @@ pub(super) fn settings_of(view: &SystemView) -> Result<MailSettings, Failure> {
 /// it may belong to a former owner.
 pub(super) fn may_mail(sender: &UserRecord, user: &UserRecord) -> bool {
     !user.email_unconfirmed || (user.owner == sender.id && !user.awaits_invitation)
+}
+
+/// Returns the language of a mail: that of the first of `people` who has one, or else the
+/// organisation's. The recipient comes before the sender.
+pub(super) fn language_for<'a>(
+    service: &Service,
+    people: impl IntoIterator<Item = &'a UserRecord>,
+) -> Language {
+    let default = || Language::of(&service.metadata().system_stale().organisation().ok()?.language);
+    people.into_iter().find_map(language_of).or_else(default).unwrap_or_default()
 }
 
 /// Names a user in a mail. The login is always shown, because users choose their display names.

@@ -1,15 +1,21 @@
-//! Stores the organisation's name and logo.
+//! Stores the organisation's name, logo, links, colour and default language.
+
+pub(crate) mod accent;
+mod link;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use skep_metadata::level::Level;
 use skep_metadata::state::limits::LOGO_BYTES_MAX;
 use skep_metadata::wire::meta::v1::{ClusterCommand, Organisation, cluster_command, command};
 use skep_placement::ids::GroupId;
 
+use self::accent::Colour;
 use super::Service;
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
+use crate::service::language::Language;
 
 /// The start of each kind of data URL, and of its picture. SVG is absent, as it can hold scripts.
 const PICTURES: [(&str, &[u8]); 3] = [
@@ -19,7 +25,7 @@ const PICTURES: [(&str, &[u8]); 3] = [
 ];
 
 impl Service {
-    /// Replaces the name and the logo that all pages show.
+    /// Replaces what all pages and mails show of the organisation.
     pub(crate) async fn put_organisation(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -34,10 +40,29 @@ impl Service {
             );
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
+        check_face(&organisation, self.metadata().level())?;
         let put = cluster_command::What::PutOrganisation(organisation);
         let what = command::What::Cluster(ClusterCommand { what: Some(put) });
         self.propose(&proof, GroupId::SYSTEM, what, context).await.map(|_done| ())
     }
+}
+
+fn check_face(organisation: &Organisation, level: Level) -> Result<(), Failure> {
+    let Organisation { links, accent, language, .. } = organisation;
+    if level < Level::FOUR && !(links.is_empty() && accent.is_empty() && language.is_empty()) {
+        let why = "links, a colour and a language need level 4; finish the upgrade of the cluster \
+                   first";
+        return Err(Failure::new(ErrorCode::Unsupported, why));
+    }
+    if !accent.is_empty() {
+        Colour::of_accent(accent)?;
+    }
+    let tags = Language::tags();
+    if !language.is_empty() && !tags.contains(&language.as_str()) {
+        let why = format!("Language: use one of {}", tags.join(", "));
+        return Err(Failure::new(ErrorCode::BadRequest, why));
+    }
+    link::check(links)
 }
 
 fn is_picture(url: &str) -> bool {

@@ -8,6 +8,7 @@ mod mail;
 mod mail_relays;
 mod mass_change;
 mod oidc;
+mod organisation;
 mod sessions;
 pub(crate) mod smtp;
 mod tokens;

@@ -4,15 +4,11 @@
 use std::sync::LazyLock;
 
 use axum::response::{IntoResponse, Response};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, RETRY_AFTER};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use ring::digest::{SHA256, digest};
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
-use time::OffsetDateTime;
 
 use super::BrowseQuery;
 use super::content::viewable_type;
@@ -24,9 +20,9 @@ use crate::app::refusals::Refused;
 use crate::app::visit::{Visit, password_needed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{LINK_PAGE_ENTRIES, SENDER_CHARACTERS};
-use crate::pages::language::{self, text, text_with};
+use crate::pages::formats::{bytes, date};
+use crate::pages::language::{self, text, text_around, text_with};
 use crate::pages::organisation;
-use crate::pages::web::pages::bytes;
 use crate::service::files::tree::is_folder;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
@@ -38,14 +34,14 @@ const ICONS: &str = include_str!("icons.svg");
 /// The number of pictures above a listing.
 const TILES: usize = 4;
 
+/// The policy ends with the sources of styles, so that a page can add that of its accent colour.
 static POLICY: LazyLock<String> = LazyLock::new(|| {
-    let [style, script] =
-        [STYLE, SCRIPT].map(|source| STANDARD.encode(digest(&SHA256, source.as_bytes())));
+    let [style, script] = [STYLE, SCRIPT].map(organisation::hash_source);
     format!(
-        "default-src 'none'; style-src 'sha256-{style}'; script-src 'sha256-{script}'; \
+        "default-src 'none'; script-src {script}; \
          img-src 'self' data:; media-src 'self'; connect-src 'self'; form-action 'self'; \
          base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
-         frame-src 'self'; trusted-types 'none'"
+         frame-src 'self'; trusted-types 'none'; style-src {style}"
     )
 });
 
@@ -339,7 +335,7 @@ fn shared(
                     @if owner.is_empty() { (text("Shared with you")) }
                     @else { (text_with("Shared by {0}", &owner)) }
                     @if share.access_end != 0 {
-                        " · " (text_with("expires {0}", date(share.access_end)))
+                        " · " (text_around("expires {0}", &date(share.access_end)))
                     }
                 }
             }
@@ -366,7 +362,8 @@ fn shared(
 /// Renders a failure. Before the password is known, the page says nothing about the link.
 pub(super) fn failure(failure: Failure, hash: &str, host: &str) -> Response {
     crate::exchange::wire::log(&failure);
-    let detail = language::message(&failure.detail);
+    let detail = language::message(&failure);
+    let code_title = language::title(failure.code);
     let (title, main) = match failure.code {
         ErrorCode::Unauthorized => (
             text("This link needs a password"),
@@ -387,7 +384,7 @@ pub(super) fn failure(failure: Failure, hash: &str, host: &str) -> Response {
         ErrorCode::NotFound => {
             (text("Not found"), html! { p { (text("There is no such file or folder.")) } })
         }
-        code => (text(code.title()), html! { p { (detail) } }),
+        _ => (code_title.as_str(), html! { p { (detail) } }),
     };
     let mut response = page(title, host, &html! { header { h1 { (title) } } main { (main) } });
     *response.status_mut() = failure.code.rest_status();
@@ -400,14 +397,17 @@ pub(super) fn failure(failure: Failure, hash: &str, host: &str) -> Response {
 
 fn page(title: &str, host: &str, body: &Markup) -> Response {
     let organisation = organisation::current();
+    let accent = organisation::style(&organisation);
+    let policy = format!("{} {}", *POLICY, organisation::hash_source(&accent));
     let document = html! {
         (DOCTYPE)
-        html lang=(language::current()) {
+        html lang=(language::current().tag()) {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { (title) }
                 style { (PreEscaped(STYLE)) }
+                style { (PreEscaped(&accent)) }
             }
             body {
                 @if !organisation.name.is_empty() || !organisation.logo.is_empty() {
@@ -417,7 +417,10 @@ fn page(title: &str, host: &str, body: &Markup) -> Response {
                     }
                 }
                 (body)
-                footer { (icon("skep")) (text_with("{0} runs on Skep", host)) }
+                footer {
+                    (icon("skep")) (text_with("{0} runs on Skep", host))
+                    (organisation::links(&organisation))
+                }
                 (PreEscaped(ICONS))
             }
         }
@@ -425,7 +428,7 @@ fn page(title: &str, host: &str, body: &Markup) -> Response {
     let headers = [
         (CONTENT_TYPE, "text/html; charset=utf-8"),
         (CACHE_CONTROL, "no-store"),
-        (CONTENT_SECURITY_POLICY, POLICY.as_str()),
+        (CONTENT_SECURITY_POLICY, policy.as_str()),
     ];
     (headers, document.into_string()).into_response()
 }
@@ -458,19 +461,4 @@ fn kind(entry: &Entry) -> &'static str {
 
 fn files(count: u64) -> String {
     if count == 1 { text("1 file").to_owned() } else { text_with("{0} files", count) }
-}
-
-/// Formats a time in UTC, and says so. A day alone would be wrong in the visitor's unknown zone.
-fn date(micros: u64) -> String {
-    let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(micros) * 1_000);
-    time.map(|time| {
-        let month = time.month().to_string();
-        let day = match language::current() {
-            "en" => format!("{} {month:.3} {}", time.day(), time.year()),
-            // The ISO 8601 format has no month names to translate.
-            _ => time.date().to_string(),
-        };
-        format!("{day}, {:02}:{:02} UTC", time.hour(), time.minute())
-    })
-    .unwrap_or_default()
 }

@@ -6,7 +6,7 @@
 //! - Whatever a reader gets counts as one download of the file.
 
 use axum::extract::Query;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use http::Uri;
 use http::request::Parts;
 use serde::Deserialize;
@@ -17,6 +17,9 @@ use crate::app::visit::{OpenLink, Visit};
 use crate::auth::gate;
 use crate::auth::rights::ViewContent;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestFailure, answer};
+use crate::pages::language;
 use crate::rest::page::text::{chosen_encoding, decoded};
 use crate::service::content::OpenFile;
 use crate::service::paths::user_path::UserPath;
@@ -100,6 +103,12 @@ pub(super) async fn read(
             Ok(picture)
         }
     }
+}
+
+/// Refuses a reader in the visitor's language. The log and the audit get the English text.
+pub(super) fn refusal(failure: Failure) -> Response {
+    let translated = Failure { detail: language::message(&failure), ..failure.clone() };
+    RestFailure(failure).into_response().map(|_| answer(RestError::of(&translated)).into_body())
 }
 
 async fn open(visit: &Visit, below: &UserPath) -> Result<OpenFile, Failure> {

@@ -1,4 +1,4 @@
-// Adds the readers, the upload tray and keyboard shortcuts to the page of a public link.
+// Adds the readers, the upload tray, keyboard shortcuts and local formats to a public link's page.
 //
 // Invariants:
 // - A file is sent again only if the visitor asks, because each copy is stored.
@@ -7,9 +7,33 @@
 const RUNNING_MAX = 3;
 const READER_WAIT_MS = 2000;
 const READER_GIVE_UP_MS = 60_000;
+/** Safari ends a composition before it reports the last key, which then has only this code. */
+const COMPOSING_KEY_CODE = 229;
 
 const find = (selector, within = document) => within.querySelector(selector);
 const [form, tray, keys] = [find('.upload'), find('.tray'), find('.keys')];
+
+/** The browser's first language, with its region if a later entry names one, as in the web page. */
+const region = (() => {
+  const [first] = navigator.languages;
+  const tag = navigator.languages.find((other) => other.startsWith(`${first}-`)) ?? first;
+  try {
+    return Intl.DateTimeFormat.supportedLocalesOf(tag)[0] ?? document.documentElement.lang;
+  } catch {
+    return document.documentElement.lang;
+  }
+})();
+
+/** Writes sizes and times for the visitor's region and time zone. */
+function localise(page) {
+  const sizes = new Intl.NumberFormat(region, { minimumFractionDigits: 1 });
+  const times = new Intl.DateTimeFormat(region, { dateStyle: 'medium', timeStyle: 'short' });
+  for (const size of page.querySelectorAll('data')) size.textContent = sizes.format(size.value);
+  for (const time of page.querySelectorAll('time')) {
+    time.title = time.textContent;
+    time.textContent = times.format(new Date(time.dateTime));
+  }
+}
 
 /** The uploads. Their `state` is `queued`, `running`, `failed` or `done`. */
 let uploads = [];
@@ -64,7 +88,7 @@ function enter(upload, state, problem = '') {
 
 function showShare(upload, share) {
   upload.share = share;
-  const percent = share.toLocaleString(document.documentElement.lang, { style: 'percent' });
+  const percent = share.toLocaleString(region, { style: 'percent' });
   find('.num', upload.line).textContent = share ? percent : '';
 }
 
@@ -117,6 +141,7 @@ function showReceipt() {
   receipt.responseType = 'document';
   receipt.onload = () => {
     if (receipt.status !== 200 || inState('done').length < uploads.length) return;
+    localise(receipt.response);
     const above = (page) => page.querySelectorAll('main > :has(~ .upload)');
     above(document).forEach((old) => old.remove());
     form.before(...above(receipt.response));
@@ -207,6 +232,7 @@ function actionOf(key) {
 }
 
 document.onkeydown = (event) => {
+  if (event.isComposing || event.keyCode === COMPOSING_KEY_CODE) return;
   if (event.ctrlKey || event.metaKey || event.altKey) return;
   if (event.target.closest('video, audio, #sender')) return;
   const action = event.repeat ? move(event.key) : actionOf(event.key);
@@ -215,6 +241,7 @@ document.onkeydown = (event) => {
   action();
 };
 
+localise(document);
 keys.hidden = false;
 if (form) takeOverForm();
 document.querySelectorAll('.reader').forEach(startReader);

@@ -10,8 +10,10 @@ use skep_metadata::state::rights::bits;
 
 use super::pages::{ShownFile, icon};
 use crate::app::visit::OpenLink;
-use crate::pages::language::text;
+use crate::pages::language::{self, text};
+use crate::pages::organisation;
 use crate::pages::page::VISITOR_FRAME;
+use crate::service::organisation::accent;
 use crate::service::paths::user_path::UserPath;
 
 pub(super) const SCRIPT: &str = include_str!("script.js");
@@ -46,10 +48,13 @@ pub(super) fn reader(link: &OpenLink, below: &UserPath, file: &ShownFile) -> Mar
         "namesakes": file.neighbours.namesakes,
         "mayDownload": link.allows(bits::DOWNLOAD),
         "isLimited": link.is_limited(),
+        "shades": accent::shades(&organisation::current().accent),
     });
+    let language = language::current();
     html! {
         iframe.reader hidden allow="fullscreen" title=(file.entry.name) data-src=(VISITOR_FRAME)
-            data-file=(shared.to_string()) {}
+            data-file=(shared.to_string()) lang=(language.tag())
+            data-texts=[language.reader_texts()] {}
     }
 }
 

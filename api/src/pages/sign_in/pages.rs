@@ -22,7 +22,7 @@ use crate::secret::Secret;
 
 /// Browsers apply `form-action` to the redirect after a form, so the policy must also allow the
 /// addresses of the OAuth clients.
-const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self' data:; \
+const POLICY: &str = "default-src 'none'; img-src 'self' data:; \
                       form-action 'self' http://localhost:* http://127.0.0.1:* cellsauth:; \
                       base-uri 'none'; frame-ancestors 'none'";
 
@@ -58,7 +58,7 @@ impl Door {
         let card = html! {
             @if self.has_new_password {
                 p.note role="status" {
-                    (text("Your password is set")) ". " (text("You can sign in with it now."))
+                    (text("Your password is set. You can sign in with it now."))
                 }
             }
             @if let Some(client) = self.client {
@@ -228,9 +228,11 @@ impl Door {
     fn page(&self, title: &str, card: &Markup, failure: Option<Failure>) -> Response {
         let organisation = organisation::current();
         let name = if organisation.name.is_empty() { "Skep" } else { &organisation.name };
+        let accent = organisation::style(&organisation);
+        let policy = format!("{POLICY}; style-src 'self' {}", organisation::hash_source(&accent));
         let page = html! {
             (DOCTYPE)
-            html lang=(language::current()) {
+            html lang=(language::current().tag()) {
                 head {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
@@ -238,6 +240,7 @@ impl Door {
                     title { (title) " · " (name) }
                     link rel="icon" href="data:,";
                     link rel="stylesheet" href="/login/style.css";
+                    style { (PreEscaped(&accent)) }
                 }
                 body { main {
                     header {
@@ -250,13 +253,14 @@ impl Door {
                         @if let Some(failure) = &failure { (alert(failure)) }
                         (card)
                     }
+                    (organisation::links(&organisation))
                 } }
             }
         };
         let headers = [
             (CONTENT_TYPE, "text/html; charset=utf-8"),
             (CACHE_CONTROL, "no-store"),
-            (CONTENT_SECURITY_POLICY, POLICY),
+            (CONTENT_SECURITY_POLICY, policy.as_str()),
             // Paths contain secrets, so the referrer must not include them. `no-referrer` is not an
             // option, because browsers would then leave out the origin of forms, which the
             // cross-site check needs.
@@ -276,14 +280,17 @@ impl Door {
 }
 
 fn alert(failure: &Failure) -> Markup {
-    let mut sentence = language::message(&failure.detail).trim_end_matches('.').to_owned();
+    let mut sentence = language::message(failure).trim_end_matches('.').to_owned();
     if let Some(first) = sentence.get_mut(..1) {
         first.make_ascii_uppercase();
+    }
+    if !sentence.ends_with('。') {
+        sentence.push('.');
     }
     let minutes = failure.retry_after_seconds().unwrap_or(0).div_ceil(60);
     html! {
         @if failure.detail == OUTAGE {
-            p.note.warn role="alert" { (sentence) "." }
+            p.note.warn role="alert" { (sentence) }
         } @else if matches!(failure.code, ErrorCode::Unavailable | ErrorCode::Unknown) {
             p.note.warn role="alert" {
                 (text("You can’t sign in right now: too many servers are offline.")) " "
@@ -296,7 +303,7 @@ fn alert(failure: &Failure) -> Markup {
                 @else { (text("Try again in a minute.")) }
             }
         } @else {
-            p.note.bad role="alert" { (sentence) "." }
+            p.note.bad role="alert" { (sentence) }
         }
     }
 }

@@ -1,13 +1,12 @@
 //! The HTML templates. They contain no business logic, and `maud` escapes all user input.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Markup, Render, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use skep_metadata::wire::meta::v1::Entry;
 
 use super::PAGE;
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::http_date;
-use crate::exchange::wire::seconds;
+use crate::pages::formats::{bytes, date};
 use crate::ports::ClusterStatus;
 use crate::service::files::tree::{entry_id, is_folder};
 use crate::service::paths::user_path::UserPath;
@@ -173,7 +172,7 @@ fn member(frame: &Frame<'_>, shown: &Folder<'_>, entry: &Entry) -> Markup {
     html! {
         li {
             a.name.folder[folder] href=(href(kind, &names)) { (entry.name) @if folder { "/" } }
-            span.facts { (bytes(entry.size)) " · " (time(entry.mtime)) }
+            span.facts { (bytes(entry.size)) " · " (date(entry.mtime)) }
             @if shown.writable {
                 form method="post" action=(href("delete", &names)) {
                     input type="hidden" name="proof" value=(frame.proof);
@@ -246,9 +245,9 @@ fn node_table(status: &ClusterStatus) -> Markup {
 fn device_table(status: &ClusterStatus) -> Markup {
     let rows = status.devices.iter().map(|device| {
         vec![
-            format!("{} {}", device.id, device.label),
-            device.node.to_string(),
-            device.state.clone(),
+            html! { (device.id) " " (device.label) },
+            html! { (device.node) },
+            html! { (device.state) },
             bytes(device.free_bytes),
             bytes(device.total_bytes),
             bytes(device.live_bytes),
@@ -270,19 +269,19 @@ fn datasource_table(status: &ClusterStatus) -> Markup {
     let rows = status.datasources.iter().map(|source| {
         if source.available {
             vec![
-                source.name.clone(),
-                source.entries.to_string(),
+                html! { (source.name) },
+                html! { (source.entries) },
                 bytes(source.logical_bytes),
                 bytes(source.stored_bytes),
             ]
         } else {
-            vec![source.name.clone(), "not available now".to_owned(), String::new(), String::new()]
+            vec![html! { (source.name) }, html! { "not available now" }, html! {}, html! {}]
         }
     });
     table(&["Datasource", "Entries", "Logical", "Stored"], rows)
 }
 
-fn table(heads: &[&str], rows: impl Iterator<Item = Vec<String>>) -> Markup {
+fn table<Cell: Render>(heads: &[&str], rows: impl Iterator<Item = Vec<Cell>>) -> Markup {
     html! {
         div.wide {
             table {
@@ -308,29 +307,11 @@ fn href(what: &str, names: &[String]) -> String {
     format!("/web/{what}/{}", names.join("/"))
 }
 
-pub(crate) fn bytes(count: u64) -> String {
-    const UNITS: [&str; 6] = ["KB", "MB", "GB", "TB", "PB", "EB"];
-    if count < 1_000 {
-        return format!("{count} B");
-    }
-    let mut tenths = count / 100;
-    let mut unit = 0;
-    while tenths >= 10_000 && unit + 1 < UNITS.len() {
-        tenths /= 1_000;
-        unit += 1;
-    }
-    format!("{}.{} {}", tenths / 10, tenths % 10, UNITS.get(unit).copied().unwrap_or_default())
-}
-
-fn time(micros: u64) -> String {
-    http_date::format(seconds(micros)).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-    use super::{Folder, Frame, browse_href, bytes, failure, folder};
+    use super::{Folder, Frame, browse_href, failure, folder};
     use crate::error_code::Failure;
 
     #[test]
@@ -388,13 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_human_readable() {
-        assert_eq!(
-            (bytes(0), bytes(999), bytes(1_000)),
-            ("0 B".to_owned(), "999 B".to_owned(), "1.0 KB".to_owned())
-        );
-        assert_eq!((bytes(48_211), bytes(1_500_000)), ("48.2 KB".to_owned(), "1.5 MB".to_owned()));
-        assert!(bytes(u64::MAX).ends_with("EB"));
+    fn the_top_has_no_folder_page() {
         assert_eq!(browse_href(&"".parse().expect("a path")), "/");
     }
 }

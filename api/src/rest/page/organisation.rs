@@ -1,7 +1,8 @@
-//! `/a/skep/organisation`: the name and logo that all pages show.
+//! `/a/skep/organisation`: what all pages and mails show of the organisation.
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::wire::meta::v1::Organisation;
+use skep_metadata::level::Level;
+use skep_metadata::wire::meta::v1::{Organisation, OrganisationLink};
 use utoipa::ToSchema;
 
 use crate::app::Caller;
@@ -18,11 +19,40 @@ pub(crate) struct OrganisationMessage {
     name: Option<String>,
     /// A PNG, JPEG or WebP picture as a data URL of at most 64 KiB, or an empty text for none.
     logo: Option<String>,
+    /// Up to four links, such as the imprint, for pages and mails. It needs level 4.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    links: Option<Vec<LinkMessage>>,
+    /// A colour as `#rrggbb` with a contrast of 3:1 against white, or empty. It needs level 4.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    accent: Option<String>,
+    /// The tag of the default language, such as `fr`, or empty for English. It needs level 4.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    language: Option<String>,
 }
 
-impl From<Organisation> for OrganisationMessage {
-    fn from(stored: Organisation) -> Self {
-        Self { name: Some(stored.name), logo: Some(stored.logo) }
+/// A link of the organisation.
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
+#[schema(as = skepOrganisationLink)]
+pub(crate) struct LinkMessage {
+    /// The text of the link.
+    label: String,
+    /// An address that starts with `https://`, `http://` or `mailto:`.
+    url: String,
+}
+
+impl OrganisationMessage {
+    /// Leaves out what the cluster's level lacks, so that an older node accepts the answer back.
+    pub(super) fn of(caller: &Caller, stored: Organisation) -> Self {
+        let has_face = caller.service().metadata().level() >= Level::FOUR;
+        let links = stored.links.into_iter().map(|it| LinkMessage { label: it.label, url: it.url });
+        Self {
+            name: Some(stored.name),
+            logo: Some(stored.logo),
+            links: has_face.then(|| links.collect()),
+            accent: has_face.then_some(stored.accent),
+            language: has_face.then_some(stored.language),
+        }
     }
 }
 
@@ -30,16 +60,17 @@ pub(super) fn stored(caller: &Caller) -> Result<Organisation, Failure> {
     Ok(caller.view().organisation()?)
 }
 
-/// Returns the organisation's name and logo.
+/// Returns the organisation's name, logo, links, colour and default language.
 #[utoipa::path(
     get, path = "/a/skep/organisation", tag = "page",
     responses((status = 200, body = OrganisationMessage))
 )]
 pub(crate) async fn get_organisation(request: RestRequest) -> RestResult {
-    Ok(answer(OrganisationMessage::from(stored(&request.caller().await?)?)))
+    let caller = request.caller().await?;
+    Ok(answer(OrganisationMessage::of(&caller, stored(&caller)?)))
 }
 
-/// Changes the organisation's name or logo.
+/// Changes the organisation's name, logo, links, colour or default language.
 #[utoipa::path(
     put, path = "/a/skep/organisation", tag = "page", request_body = OrganisationMessage,
     responses((status = 200, body = OrganisationMessage), (status = 400, body = RestError))
@@ -49,7 +80,17 @@ pub(crate) async fn put_organisation(request: RestRequest) -> RestResult {
     let (proof, was) = (caller.administer()?, stored(&caller)?);
     let sent: OrganisationMessage = request.json()?;
     let name = sent.name.unwrap_or(was.name).replace(char::is_control, " ").trim().to_owned();
-    let wanted = Organisation { name, logo: sent.logo.unwrap_or(was.logo) };
+    let link = |sent: LinkMessage| OrganisationLink {
+        label: sent.label.trim().to_owned(),
+        url: sent.url.trim().to_owned(),
+    };
+    let wanted = Organisation {
+        name,
+        logo: sent.logo.unwrap_or(was.logo),
+        links: sent.links.map_or(was.links, |links| links.into_iter().map(link).collect()),
+        accent: sent.accent.unwrap_or(was.accent),
+        language: sent.language.unwrap_or(was.language),
+    };
     caller.service().put_organisation(proof, wanted.clone(), caller.context()).await?;
-    Ok(answer(OrganisationMessage::from(wanted)))
+    Ok(answer(OrganisationMessage::of(&caller, wanted)))
 }

@@ -14,7 +14,7 @@ use crate::error_code::Failure;
 use crate::limits;
 use crate::service::id_bytes;
 use crate::service::jobs::worker::cluster_context;
-use crate::service::mail::Mail;
+use crate::service::mail::{Mail, language_for};
 use crate::service::people::attributes::NOTICE_MAILS;
 use crate::service::people::identity::record_id;
 
@@ -64,20 +64,23 @@ async fn compose(
         return Ok(None);
     }
     let items = shown::newest(&reader, &vec![inbox], limits::NOTICES_PER_MAIL + 1).await?;
-    let mut lines: Vec<&str> = items.iter().map(|item| item.summary.as_str()).collect();
+    let language = language_for(app.service(), [&account]);
+    let summaries: Vec<String> = items.iter().map(|item| item.summary_in(language)).collect();
+    let mut lines: Vec<&str> = summaries.iter().map(String::as_str).collect();
     if let Some(last) = lines.get_mut(limits::NOTICES_PER_MAIL) {
-        *last = "and more";
+        *last = language.text("and more");
     }
     lines.dedup();
     // An unconfirmed address may belong to the user's owner, who must not learn any names.
     if account.email_unconfirmed && !lines.is_empty() {
-        lines = vec!["There is news in your cells"];
+        lines = vec![language.text("There is news in your cells")];
     }
     let subject = match lines.as_slice() {
         [] => return Ok(None),
         [only] => (*only).to_owned(),
-        [newest, ..] => format!("{newest}, and more"),
+        [newest, ..] => language.fill("{0}, and more", &[newest]),
     };
-    let text = format!("- {}\n\nYou find these in your notifications:", lines.join("\n- "));
+    let lead = language.text("You find these in your notifications:");
+    let text = format!("- {}\n\n{lead}", lines.join("\n- "));
     Ok(Some(Mail { to: account.email, subject, text, path: "/".to_owned() }))
 }

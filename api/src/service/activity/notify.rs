@@ -18,7 +18,7 @@ use skep_placement::ids::{DatasourceId, RecordId};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::jobs::worker::cluster_context;
-use crate::service::mail::{Mail, may_mail};
+use crate::service::mail::{Mail, language_for, may_mail};
 use crate::service::{Service, id_bytes};
 
 impl Service {
@@ -66,7 +66,7 @@ impl Service {
             && let Some(sender) = view.user(actor)?
         {
             users.retain(|user| may_mail(&sender, user));
-            let mails = users.into_iter().map(|user| mail(&sender, share, user.email)).collect();
+            let mails = users.into_iter().map(|user| mail(self, &sender, share, user)).collect();
             self.queue_mails(Some(actor), mails, &context.continued()).await?;
         }
         Ok(())
@@ -94,9 +94,11 @@ fn recipients(
     Ok(users)
 }
 
-fn mail(sender: &UserRecord, cell: &WorkspaceRecord, to: String) -> Mail {
+fn mail(service: &Service, sender: &UserRecord, cell: &WorkspaceRecord, to: UserRecord) -> Mail {
     const ESCAPED: &percent_encoding::AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
-    let subject = format!("{} added you to {}", label_of(sender), cell.label);
+    let language = language_for(service, [&to, sender]);
+    let subject = language.fill("{0} added you to {1}", &[&label_of(sender), &cell.label]);
+    let text = language.fill("{0}. You find its files here:", &[&subject]);
     let path = format!("/f/{}", utf8_percent_encode(&cell.slug, ESCAPED));
-    Mail { to, text: format!("{subject}. You find its files here:"), subject, path }
+    Mail { to: to.email, subject, text, path }
 }

@@ -17,6 +17,7 @@ use crate::app::Caller;
 use crate::auth::rights::if_allowed;
 use crate::error_code::Failure;
 use crate::limits;
+use crate::service::language::Language;
 use crate::service::paths::by_id::entry_finder::{EntryFinder, ReadableEntry};
 use crate::service::paths::instant;
 use crate::service::people::Viewer;
@@ -31,7 +32,9 @@ pub(crate) struct ActivityItem {
     #[serde(rename = "type")]
     kind: &'static str,
     /// A sentence in plain text.
-    pub(super) summary: String,
+    summary: String,
+    #[serde(skip)]
+    verb: &'static str,
     /// The time, as RFC 3339.
     updated: String,
     /// True for an activity in the inbox that has not been read yet.
@@ -58,6 +61,19 @@ pub(crate) struct ActivityParty {
     /// The reader's path to it, if there is one.
     #[serde(skip_serializing_if = "String::is_empty")]
     href: String,
+}
+
+impl ActivityItem {
+    /// Translates the summary. The names of people and files stay as they are.
+    pub(super) fn summary_in(&self, language: Language) -> String {
+        let Self { actor, object, verb, .. } = self;
+        let nameless = actor.id.is_empty().then(|| language.recognise(&actor.name)).flatten();
+        let actor = nameless.as_ref().unwrap_or(&actor.name);
+        if object.kind == "Collection" {
+            return language.fill("{0} deleted or overwrote many files", &[actor]);
+        }
+        language.fill(&format!("{{0}} {verb} {{1}}"), &[actor, &object.name])
+    }
 }
 
 /// Returns up to `limit` of the notices that the caller may see now, newest first.
@@ -145,6 +161,7 @@ impl NoticeReader<'_> {
             id: format!("{}.{}.{}", datasource.0, notice.stamp, notice.number),
             kind,
             summary: format!("{} {verb} {}", actor.name, object.name),
+            verb,
             updated: instant::show(notice.stamp),
             unread: false,
             url: if is_mass_change { preview_path(&actor.id, notice) } else { String::new() },

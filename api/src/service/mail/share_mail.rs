@@ -6,9 +6,9 @@
 use skep_metadata::state::rights::member_rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
-use skep_metadata::wire::meta::v1::{QueueMails, WorkspaceRecord, WorkspaceScope};
+use skep_metadata::wire::meta::v1::{QueueMails, UserRecord, WorkspaceRecord, WorkspaceScope};
 
-use super::{Mail, bad_request, may_mail, sender_name, settings_of};
+use super::{Mail, bad_request, language_for, may_mail, sender_name, settings_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
@@ -52,14 +52,15 @@ impl Service {
         let sender = Viewer::asking(view, proof.who())?;
         let share = managed_share(&sender, &request.share)?;
         let settings = settings_of(view)?;
-        let subject = format!("{} shared \"{}\" with you", sender_name(&sender.user), share.label);
+        let name = sender_name(&sender.user);
         let quoted: String = request.note.lines().flat_map(|line| ["\n> ", line]).collect();
-        let text = format!("{subject}.\n{quoted}");
-        let mut mail = Mail { to: String::new(), subject, text, path: String::new() };
         let mut queue = QueueMails { sender: sender.user.id.clone(), ..QueueMails::default() };
         for recipient in request.recipients {
-            mail.to = address_of(&sender, &share, recipient)?;
-            mail.path = path_for(&share, &mail.to)?;
+            let (to, user) = address_of(&sender, &share, recipient)?;
+            let language = language_for(self, user.iter().chain([&sender.user]));
+            let subject = language.fill("{0} shared \"{1}\" with you", &[&name, &share.label]);
+            let text = format!("{}\n{quoted}", language.fill("{0}.", &[&subject]));
+            let mail = Mail { path: path_for(&share, &to)?, to, subject, text };
             queue.mails.extend(self.compose(&settings, &mail));
         }
         self.propose_sign_in(&proof, What::QueueMails(queue), context).await.map(drop)
@@ -90,20 +91,21 @@ fn managed_share(sender: &Viewer, name: &str) -> Result<WorkspaceRecord, Failure
         .ok_or_else(|| Failure::not_found("the share"))
 }
 
+/// Returns a recipient's address, and their account if they were named by it.
 fn address_of(
     sender: &Viewer,
     share: &WorkspaceRecord,
     recipient: Recipient,
-) -> Result<String, Failure> {
-    let (name, address, is_member) = match recipient {
-        Recipient::Address(address) => (address.clone(), address, false),
+) -> Result<(String, Option<UserRecord>), Failure> {
+    let (name, address, is_member, user) = match recipient {
+        Recipient::Address(address) => (address.clone(), address, false, None),
         Recipient::User(name) => {
             let user = sender.user_named(&name)?;
             if !may_mail(&sender.user, &user) {
                 return Err(bad_request(format!("To: {name} has no confirmed email address")));
             }
             let is_member = share.link.is_none() && member_rights(&sender.view, &user, share)? != 0;
-            (name, user.email, is_member)
+            (name, user.email.clone(), is_member, Some(user))
         }
     };
     if share.link.is_none() && !is_member {
@@ -111,7 +113,7 @@ fn address_of(
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
     match super::address::recipient(&address) {
-        Ok(_) => Ok(address),
+        Ok(_) => Ok((address, user)),
         Err(_invalid) => Err(bad_request(format!("To: {name} has no valid email address"))),
     }
 }

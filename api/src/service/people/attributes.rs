@@ -16,6 +16,7 @@ use skep_placement::ids::RecordId;
 use super::{Viewer, check_label, forbidden, malformed, require};
 use crate::connectors::Connector;
 use crate::error_code::{ErrorCode, Failure};
+use crate::service::language::Language;
 use crate::service::people::identity::record_id;
 
 pub(crate) const DISPLAY_NAME: &str = "displayName";
@@ -94,6 +95,11 @@ pub(crate) fn shown(
         show(sees_all || is_owner, OWNER, &record_id(&owner.id).to_string());
     }
     Ok(shown)
+}
+
+/// Returns the language of a user's account, if it has one with a catalogue.
+pub(crate) fn language_of(user: &UserRecord) -> Option<Language> {
+    Language::of(user.attributes.get(LANGUAGE)?)
 }
 
 /// Returns the failure for a form that was filled from an earlier state of the user.

@@ -20,7 +20,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::secret::Secret;
 use crate::service::count_attempt;
 use crate::service::id_bytes;
-use crate::service::mail::Mail;
+use crate::service::mail::{Mail, language_for};
 use crate::service::paths::name::login_of;
 use crate::service::people::identity::record_id;
 
@@ -92,12 +92,13 @@ async fn tell_old_address(caller: &Caller, saved: &Viewer, was: UserRecord) -> R
     if is.email == was.email || was.email.is_empty() || was.email_unconfirmed {
         return Ok(());
     }
-    let text = format!(
-        "The account {} no longer has this email address. If you did not ask for that, change \
+    let language = language_for(caller.service(), [&was]);
+    let text = language.fill(
+        "The account {0} no longer has this email address. If you did not ask for that, change \
          your password and correct the address, or ask an administrator to.",
-        was.login
+        &[&was.login],
     );
-    let subject = "Your email address was changed".to_owned();
+    let subject = language.text("Your email address was changed").to_owned();
     let mail = Mail { to: was.email, subject, text, path: "/login".to_owned() };
     let sender = Some(caller.user()).filter(|_| !saved.is_admin());
     caller.service().queue_mails(sender, vec![mail], &caller.context().continued().once()).await?;

@@ -17,7 +17,7 @@ use crate::auth::totp::{self, Seed};
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
-use crate::service::mail::Mail;
+use crate::service::mail::{Mail, language_for};
 use crate::service::{Service, id_bytes};
 
 /// A second factor to set up.
@@ -147,12 +147,13 @@ impl Service {
         let is_paused = view.factors(user)?.is_some_and(|record| record.pauses > pauses_before);
         let account = view.user(user)?.filter(|account| is_paused && !account.email_unconfirmed);
         let Some(account) = account else { return Ok(()) };
-        let text = format!(
-            "Somebody at {} entered the password of {}, and then too many wrong codes. If that \
+        let language = language_for(self, [&account]);
+        let text = language.fill(
+            "Somebody at {0} entered the password of {1}, and then too many wrong codes. If that \
              was not you, change your password now.",
-            context.remote, account.login
+            &[&context.remote, &account.login],
         );
-        let subject = "Wrong codes for your account".to_owned();
+        let subject = language.text("Wrong codes for your account").to_owned();
         let mail = Mail { to: account.email, subject, text, path: "/login".to_owned() };
         self.queue_mails(None, vec![mail], context).await.map(drop)
     }

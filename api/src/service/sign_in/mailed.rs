@@ -20,8 +20,14 @@ use crate::request::account::run_blocking;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
 use crate::service::Service;
-use crate::service::mail::{Mail, sender_name, settings_of};
+use crate::service::mail::{Mail, language_for, sender_name, settings_of};
 use crate::service::people::{Viewer, directory};
+
+/// The words of a mail that ends with a ticket's link.
+struct TicketWording {
+    subject: String,
+    text: String,
+}
 
 impl Service {
     /// Mails a link for choosing a new password to each account that has this login or address.
@@ -40,13 +46,17 @@ impl Service {
         let name = name.to_owned();
         let users = run_blocking(move || resettable(&service, &view, &name)).await?;
         let mail = |user: &UserRecord| {
-            let text = format!(
-                "Someone asked to reset the password of your account \"{}\". If it was not you, \
-                 ignore this mail.\n\nThis link works once, within {} minutes:",
-                user.login,
-                limits::RESET_LIFETIME.as_secs() / 60
+            let language = language_for(self, [user]);
+            let why = language.fill(
+                "Someone asked to reset the password of your account \"{0}\". If it was not you, \
+                 ignore this mail.",
+                &[&user.login],
             );
-            self.ticket_mail(&settings, user, TokenKind::Reset, text, context)
+            let minutes = limits::RESET_LIFETIME.as_secs() / 60;
+            let how = language.fill("This link works once, within {0} minutes:", &[&minutes]);
+            let subject = language.fill("Reset your password for {0}", &[&site_name(self)]);
+            let wording = TicketWording { subject, text: format!("{why}\n\n{how}") };
+            self.ticket_mail(&settings, user, TokenKind::Reset, wording, context)
         };
         let mut queues: Vec<_> = users.iter().filter_map(mail).collect();
         if queues.is_empty() {
@@ -86,15 +96,19 @@ impl Service {
             let why = format!("{login} has already signed in, or is disabled");
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
-        let text = format!(
-            "{} has created an account for you. Your username is \"{}\".\n\nChoose your password \
-             with this link. It works once, within {} hours:",
-            sender_name(&sender.user),
-            user.login,
-            limits::INVITATION_LIFETIME.as_secs() / 3_600
+        let language = language_for(self, [&user, &sender.user]);
+        let why = language.fill(
+            "{0} has created an account for you. Your username is \"{1}\".",
+            &[&sender_name(&sender.user), &user.login],
         );
+        let how = language.fill(
+            "Choose your password with this link. It works once, within {0} hours:",
+            &[&(limits::INVITATION_LIFETIME.as_secs() / 3_600)],
+        );
+        let subject = language.fill("You are invited to {0}", &[&site_name(self)]);
+        let wording = TicketWording { subject, text: format!("{why}\n\n{how}") };
         let mut queue = self
-            .ticket_mail(&settings_of(view)?, &user, TokenKind::Invitation, text, context)
+            .ticket_mail(&settings_of(view)?, &user, TokenKind::Invitation, wording, context)
             .ok_or_else(|| {
                 Failure::new(ErrorCode::BadRequest, format!("{login} has no valid email address"))
             })?;
@@ -123,16 +137,12 @@ impl Service {
         settings: &MailSettings,
         user: &UserRecord,
         kind: TokenKind,
-        text: String,
+        TicketWording { subject, text }: TicketWording,
         context: &RequestContext,
     ) -> Option<QueueMails> {
-        let site = self.organisation_name();
-        let site = site.as_deref().unwrap_or("Skep");
-        let (subject, lifetime) = match kind {
-            TokenKind::Invitation => {
-                (format!("You are invited to {site}"), limits::INVITATION_LIFETIME)
-            }
-            _ => (format!("Reset your password for {site}"), limits::RESET_LIFETIME),
+        let lifetime = match kind {
+            TokenKind::Invitation => limits::INVITATION_LIFETIME,
+            _ => limits::RESET_LIFETIME,
         };
         let account = TokenRecord {
             user: user.id.clone(),
@@ -147,6 +157,10 @@ impl Service {
         let mails = vec![self.compose(settings, &mail)?];
         Some(QueueMails { mails, ticket: Some(ticket.issued()), ..QueueMails::default() })
     }
+}
+
+fn site_name(service: &Service) -> String {
+    service.organisation_name().unwrap_or_else(|| "Skep".to_owned())
 }
 
 /// Returns the accounts with this login or address whose password can be reset by mail.

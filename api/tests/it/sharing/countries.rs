@@ -45,7 +45,7 @@ async fn a_visitor_reads_each_date_with_its_time_and_zone() {
     let end_of_a_day_in_los_angeles = in_days(3) / 86_400 * 86_400 + 8 * 3_600 - 1;
     let fields = json!({"AccessEnd": end_of_a_day_in_los_angeles.to_string()});
     let link = office.link(PLANS, fields).await;
-    for (language, changed) in [("en", "14 Jul 2017, 02:40 UTC"), ("de", "2017-07-14, 02:40 UTC")] {
+    for (language, changed) in [("en", "14 Jul 2017, 02:40 UTC"), ("de", "14.07.2017, 02:40 UTC")] {
         let headers = [("accept-language", language)];
         let page = office.node.visit("GET", &link.url, &headers, "").await.text();
         assert!(page.contains(changed) && page.contains(", 07:59 UTC"), "{page}");

@@ -411,6 +411,8 @@ async fn unread_watches_and_mentions_are_mailed_once_as_far_as_they_are_visible(
     node.call_as(&admin, "PUT", "/a/acl", denial).await;
     let off = json!({"Attributes": {"skep:notice_mails": "off"}});
     node.call_as(&people[2], "PUT", "/a/user/quiet", off).await;
+    let dutch = json!({"Attributes": {"parameter:core.conf:lang": "nl"}});
+    node.call_as(&admin, "PUT", "/a/user/bob", dutch).await;
     let mut rounds = Vec::new();
     for seconds in [0, 601, 601] {
         node.skip_seconds(seconds).await;
@@ -420,7 +422,7 @@ async fn unread_watches_and_mentions_are_mailed_once_as_far_as_they_are_visible(
     assert_eq!(Vec::from_iter(rounds.iter().map(Vec::len)), [0, 2, 0], "{rounds:?}");
     for mail in &rounds[1] {
         let news =
-            if mail["to"] == "bob@example.org" { "mentioned you in a" } else { "created plan" };
+            if mail["to"] == "bob@example.org" { "heeft u genoemd in a" } else { "created plan" };
         let text = text_of(&mail["text"]);
         assert!(text.contains(news) && !text.contains("secret"), "{mail}");
     }

@@ -15,7 +15,8 @@ use crate::request::account::run_blocking;
 use crate::service::Service;
 use crate::service::activity::concerned::administrators_group;
 use crate::service::jobs::worker::cluster_context;
-use crate::service::mail::{Mail, sender_name};
+use crate::service::language::Language;
+use crate::service::mail::{Mail, language_for, sender_name};
 use crate::service::paths::instant;
 use crate::service::people::attributes::{MUTED_TOKENS, NOTICE_MAILS};
 use crate::service::people::identity::record_id;
@@ -33,7 +34,7 @@ pub(super) async fn tell(
         return Ok(service.now_micros());
     }
     let common = administrators_group(&view)?.unwrap_or(changed);
-    let mail = mail_about(&view, author.as_ref(), notice)?;
+    let token = token_label(&view, notice)?;
     let administrators = run_blocking(move || administrators(&view)).await?;
     // The last inbox shows whether this or another node has finished telling everybody.
     if let Some(last) = administrators.last()
@@ -41,19 +42,22 @@ pub(super) async fn tell(
     {
         return Ok(until);
     }
-    let mut readers = Vec::from_iter(author.filter(|author| !author.admin && !author.disabled));
+    let mut readers =
+        Vec::from_iter(author.clone().filter(|author| !author.admin && !author.disabled));
     readers.extend(administrators);
     for reader in readers {
         let group = if reader.admin { common } else { changed };
         if quiet_until(service, group, &reader, notice).await?.is_some() {
             continue;
         }
+        let language = language_for(service, [&reader]);
         let put = PutNotices { notice: Some(notice.clone()), users: vec![reader.id] };
         service.propose_upkeep(group, people_command::What::PutNotices(put)).await?;
         if reader.email_unconfirmed || reader.attributes.contains_key(NOTICE_MAILS) {
             continue;
         }
-        let mails = vec![Mail { to: reader.email, ..mail.clone() }];
+        let mail = mail_about(language, author.as_ref(), token.as_deref(), notice);
+        let mails = vec![Mail { to: reader.email, ..mail }];
         let context = cluster_context("mass-change");
         if let Err(failure) = service.queue_mails(None, mails, &context).await {
             tracing::info!(%failure, "a mass change was announced in an inbox, but not by mail");
@@ -112,21 +116,31 @@ fn administrators(view: &SystemView) -> Result<Vec<UserRecord>, Failure> {
     }
 }
 
-fn mail_about(
-    view: &SystemView,
-    author: Option<&UserRecord>,
-    notice: &NoticeRecord,
-) -> Result<Mail, Failure> {
-    let name = author.map_or_else(|| "A visitor of a link".to_owned(), sender_name);
-    let subject = format!("{name} deleted or overwrote many files");
+/// Returns the label of the token that made the changes, if it has one.
+fn token_label(view: &SystemView, notice: &NoticeRecord) -> Result<Option<String>, Failure> {
     let used = notice.credential.unwrap_or_default().id();
     let tokens = view.tokens_of(record_id(&notice.actor))?;
     let token = tokens.iter().find(|token| record_id(&token.id) == used && !token.label.is_empty());
-    let means = token.map(|token| format!(" with the token {:?}", token.label)).unwrap_or_default();
-    let text = format!(
-        "{subject}{means}. Nothing was blocked.\n\nIf this was a mistake, you can undo it and \
-         keep everybody else's work. This link only shows a preview:"
+    Ok(token.map(|token| format!("{:?}", token.label)))
+}
+
+fn mail_about(
+    language: Language,
+    author: Option<&UserRecord>,
+    token: Option<&str>,
+    notice: &NoticeRecord,
+) -> Mail {
+    let name = author.map_or_else(|| language.text("A visitor of a link").to_owned(), sender_name);
+    let subject = language.fill("{0} deleted or overwrote many files", &[&name]);
+    let deed = token.map_or_else(
+        || subject.clone(),
+        |it| language.fill("{0} deleted or overwrote many files with the token {1}", &[&name, &it]),
     );
+    let advice = language.text(
+        "If this was a mistake, you can undo it and keep everybody else's work. This link only \
+         shows a preview:",
+    );
+    let text = format!("{}\n\n{advice}", language.fill("{0}. Nothing was blocked.", &[&deed]));
     let path = preview_path(author.map_or("", |author| author.login.as_str()), notice);
-    Ok(Mail { to: String::new(), subject, text, path })
+    Mail { to: String::new(), subject, text, path }
 }
