@@ -1,5 +1,5 @@
-// Fails if a translation of the server's texts no longer fits its Rust source, or if a page that
-// the server renders has a text without translation.
+// Fails if a translation of the server's texts no longer fits its Rust source, or if a page or a
+// mail of the server has a text without translation.
 
 import { readFileSync, readdirSync } from 'node:fs';
 
@@ -13,7 +13,7 @@ const filesIn = (folder, ending) =>
 const sources = ['api', 'node', 'raft/admission', 'raft/metadata']
   .flatMap((crate) => filesIn(`../../${crate}/src`, '.rs'))
   .map(([, source]) => source.replace(/\\\n\s*/g, ''));
-const all = sources.join();
+const all = sources.join().replaceAll('\\"', '"');
 
 function complain(file, problem, text) {
   console.error(`${file}: ${problem} ${JSON.stringify(text)}`);
@@ -34,10 +34,23 @@ function check(file, patterns) {
 for (const [file, json] of filesIn('src/language/server', '.json'))
   for (const patterns of Object.values(JSON.parse(json))) check(file, patterns);
 
-const pages = sources.filter((source) => source.includes('use crate::pages::language::')).join();
-for (const [file, json] of filesIn('../src/pages/language', '.json')) {
-  const catalogue = JSON.parse(json);
-  check(file, catalogue);
-  for (const [, key] of pages.matchAll(/\btext(?:_with)?\(\s*"(.*?)"/g))
-    if (!catalogue[key]) complain(file, 'translate', key);
+const translating = sources
+  .map((source) => source.split('#[cfg(test)]')[0])
+  .filter((source) => /pages::language::|\blanguage\s*\./.test(source));
+const calls = translating
+  .join()
+  .matchAll(/\b(?:text(?:_with|_around)?|fill)\(\s*("(?:\\.|[^"])*")/g);
+const catalogues = filesIn('../src/service/language', '.json').map(([file, json]) => {
+  const texts = JSON.parse(json);
+  delete texts.readers;
+  return [file, texts];
+});
+// Refusals and activities are not named in a call, so each catalogue must have what another has.
+const keys = new Set([
+  ...[...calls].map(([, literal]) => JSON.parse(literal)),
+  ...catalogues.flatMap(([, texts]) => Object.keys(texts)),
+]);
+for (const [file, texts] of catalogues) {
+  check(file, texts);
+  for (const key of keys) if (!texts[key]) complain(file, 'translate', key);
 }
