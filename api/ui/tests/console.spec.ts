@@ -123,7 +123,7 @@ test('the name and logo of the organisation appear on all pages @long', async ({
   await expect(page.getByRole('alert')).toContainText('isn’t a picture');
   await upload(page, onDisk('logo.svg', svg), 'Choose a logo');
   await expect(page.getByAltText('Logo')).toBeVisible();
-  await press(page, 'Save name and logo');
+  await press(page, 'Save organisation settings');
   await expect(page).toHaveTitle(/Harbour & Sons$/);
   await inspect(page, 'organisation');
   await page.context().clearCookies();

@@ -61,7 +61,7 @@ test('a first administrator gets to a colleague’s first upload @long', async (
   await begin('Name your organisation');
   await expect(page.getByLabel('Name of the organisation')).toBeFocused();
   await fill(page, { 'Name of the organisation': 'Hive & Sons' });
-  await press(page, 'Save name and logo');
+  await press(page, 'Save organisation settings');
   await expect(page.getByText('Settings saved')).toBeVisible();
 
   await begin('Invite your colleagues');

@@ -48,5 +48,7 @@ export function messageOf(error: unknown): string {
   if (error instanceof TypeError) return t`The server can't be reached. Check your connection.`;
   const message = error instanceof Error ? error.message : String(error);
   const text = error instanceof ApiError ? refusalText(error.code, message) : message;
-  return text.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/[.]?$/, '.');
+  return text
+    .replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase())
+    .replace(/[^.。]$/, '$&.');
 }

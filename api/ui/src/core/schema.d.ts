@@ -1004,8 +1004,15 @@ export interface components {
             Value: string;
         };
         skepOrganisation: {
+            Accent?: string | null;
+            Language?: string | null;
+            Links?: components["schemas"]["skepOrganisationLink"][] | null;
             Logo: string | null;
             Name: string | null;
+        };
+        skepOrganisationLink: {
+            Label: string;
+            Url: string;
         };
         skepOwnerlessHome: {
             Bytes: number;
@@ -1136,10 +1143,13 @@ export interface components {
         skepStart: {
             DisplayName: string;
             IsAdmin: boolean;
+            Language: string;
+            Languages: string[];
             Login: string;
             Nodes: string[];
             Organisation: components["schemas"]["skepOrganisation"];
             QuotaBytes: string;
+            Shades: { [key: string]: string };
             Uuid: string;
             Workspaces: components["schemas"]["skepWorkspaceSummary"][];
         };

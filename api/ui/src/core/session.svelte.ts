@@ -1,9 +1,10 @@
 // The signed-in person. The access token lives only in memory, and is renewed with the cookie.
 
-import { t } from '../language/language';
+import { LANGUAGES, t } from '../language/language';
 import { ApiError } from './errors';
 import { currentNode, leaveNode, watchOf } from './nodes.svelte';
 import { confirm, report } from './overlays.svelte';
+import type { Schema } from './schema';
 
 export interface Workspace {
   id: string;
@@ -36,7 +37,11 @@ export const tokenListeners = new Set<() => void>();
 class Session {
   user = $state({ id: '', login: '', name: '', admin: false, isExternal: false, quotaBytes: 0 });
   workspaces = $state.raw<Workspace[]>([]);
-  organisation = $state({ name: '', logo: '' });
+  organisation = $state({ name: '', logo: '', language: '' });
+  links = $state.raw<Schema<'skepOrganisationLink'>[]>([]);
+  /** The account's language, which may be empty, and the languages that the server speaks. */
+  language = $state('');
+  languages = $state.raw(LANGUAGES);
   /** True while the only node that receives the cookie is offline. */
   cannotRenew = $state(false);
 

@@ -1,3 +1,4 @@
+import { setLanguage } from '../language/language';
 import { userPath } from '../people/contacts';
 import { get } from './api';
 import { setNodes } from './nodes.svelte';
@@ -8,6 +9,7 @@ import { session } from './session.svelte';
 export async function refreshWorkspaces() {
   const start = await get<Schema<'skepStart'>>('/a/skep/start');
   setNodes(start.Nodes);
+  if (start.Languages) showFace(start, { isFirst: !session.user.id });
   Object.assign(session.user, {
     id: start.Uuid,
     login: start.Login,
@@ -35,6 +37,19 @@ export async function refreshWorkspaces() {
   const known = new Map(session.workspaces.map((old) => [JSON.stringify(old), old]));
   session.workspaces = workspaces.map((fresh) => known.get(JSON.stringify(fresh)) ?? fresh);
   session.user.isExternal = await isExternal(start);
+}
+
+/** Applies the links, the colour and the languages. A node of an older release sends none. */
+function showFace(start: Schema<'skepStart'>, { isFirst }: { isFirst: boolean }) {
+  session.links = start.Organisation.Links ?? [];
+  session.organisation.language = start.Organisation.Language ?? '';
+  session.language = start.Language;
+  session.languages = start.Languages;
+  const { style } = document.documentElement;
+  for (const name of [...style]) if (name.startsWith('--own-')) style.removeProperty(name);
+  for (const [name, value] of Object.entries(start.Shades)) style.setProperty(name, value);
+  // Later, a reload could interrupt an upload or an edit.
+  if (isFirst) setLanguage(session.language, session.organisation.language);
 }
 
 /** Asks only for a person without personal files, so that colleagues never wait for the answer. */

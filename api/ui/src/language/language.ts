@@ -13,11 +13,23 @@ const catalogues = import.meta.glob<Catalogue>('./*.json', { import: 'default' }
 
 export const LANGUAGES = ['en', ...Object.keys(catalogues).map((path) => path.slice(2, -5))];
 
-const wanted =
-  [recall('language', ''), ...navigator.languages.map((tag) => tag.split('-')[0])].find(
-    (tag) => LANGUAGES.includes(tag) || tag in PSEUDO_LANGUAGES,
-  ) ?? 'en';
-const catalogue = await catalogues[`./${wanted}.json`]?.().catch(() => undefined);
+/** The page of a link tells its frame the language, and hands it the texts that `./` lacks. */
+const host = window.frameElement;
+const hostTexts = host?.getAttribute('data-texts');
+
+/** `language` holds a choice for this browser, and the two others what the server said last. */
+const pick = () =>
+  [
+    recall('account-language', ''),
+    recall('language', ''),
+    ...navigator.languages.map((tag) => tag.split('-')[0]),
+    recall('default-language', ''),
+  ].find((tag) => LANGUAGES.includes(tag) || tag in PSEUDO_LANGUAGES) ?? 'en';
+
+const wanted = host?.getAttribute('lang') ?? pick();
+const catalogue: Catalogue | undefined = hostTexts
+  ? JSON.parse(hostTexts)
+  : await catalogues[`./${wanted}.json`]?.().catch(() => undefined);
 const disguise = PSEUDO_LANGUAGES[wanted] ?? String;
 
 export const language = catalogue || wanted in PSEUDO_LANGUAGES ? wanted : 'en';
@@ -43,12 +55,15 @@ function regionOf(tags: readonly string[]) {
   );
 }
 
-export function setLanguage(tag: string) {
-  remember('language', tag);
+/** Follows the languages of the account and the organisation. Either may be empty. */
+export function setLanguage(account: string, organisation: string) {
+  remember('account-language', account);
+  remember('default-language', organisation);
   // The pages that the server renders follow this cookie.
-  const cookie = `skep_language=${tag}; Path=/; Max-Age=31536000; SameSite=Lax`;
+  const tag = account || recall('language', '');
+  const cookie = `skep_language=${tag}; Path=/; Max-Age=${tag ? 31536000 : 0}; SameSite=Lax`;
   document.cookie = location.protocol === 'https:' ? `__Host-${cookie}; Secure` : cookie;
-  location.reload();
+  if (pick() !== wanted) location.reload();
 }
 
 /** Keeps a name or a number from reordering the words around it. */

@@ -7,7 +7,9 @@ import { translator, type Patterns } from './patterns';
 type Topic = 'activity' | 'audit' | 'cluster' | 'codes' | 'refusals' | 'rights';
 
 const files = import.meta.glob<Record<Topic, Patterns>>('./server/*.json', { import: 'default' });
-const catalogue = await files[`./server/${language}.json`]?.().catch(() => undefined);
+// The visitor of a link gets refusals that the server has translated already.
+const load = window.frameElement ? undefined : files[`./server/${language}.json`];
+const catalogue = await load?.().catch(() => undefined);
 const translators: Partial<Record<Topic, ReturnType<typeof translator>>> = {};
 
 const find = (topic: Topic, text: string) =>

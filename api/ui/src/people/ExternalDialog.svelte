@@ -7,9 +7,10 @@
   import { t } from '../language/language';
   import CopyBox from '../ui/CopyBox.svelte';
   import Dialog from '../ui/Dialog.svelte';
+  import LanguageField from '../ui/LanguageField.svelte';
   import Outcome from '../ui/Outcome.svelte';
   import TextField from '../ui/TextField.svelte';
-  import { partyOf, userPath, type Party, type User } from './contacts';
+  import { LANGUAGE_ATTRIBUTE, partyOf, userPath, type Party, type User } from './contacts';
   import { isMailOn, sendInvitation } from './invitations';
   import { loginFor, type TypedAddress } from './typed-address';
 
@@ -27,6 +28,7 @@
     login: loginFor(address?.email ?? ''),
     displayName: address?.name ?? '',
     email: address?.email ?? '',
+    [LANGUAGE_ATTRIBUTE]: '',
   });
   const isInvited = $derived(mail.value && form.email !== '');
 
@@ -56,6 +58,11 @@
     <TextField label={t`Username`} required bind:value={form.login} />
     <TextField label={t`Email`} type="email" bind:value={form.email} />
   </div>
+  {#if mail.value}<LanguageField
+      label={t`Language of emails`}
+      none={t`Automatic`}
+      bind:value={form[LANGUAGE_ATTRIBUTE]}
+    />{/if}
   {#if isInvited}<p>{t`They get an invitation by email and choose their own password.`}</p>
   {:else if !mail.loading}<p>
       {#if mail.value === false}{t`Email is off, so no invitation can be sent yet.`}{/if}

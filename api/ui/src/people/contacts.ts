@@ -27,6 +27,8 @@ export const KIND_NAMES: Record<string, string> = {
 
 export const isPerson = ({ Kind }: Party) => Kind === 'person' || Kind === 'external';
 export const subjectOf = (party: Party) => `${isPerson(party) ? 'user' : 'role'}:${party.Uuid}`;
+export const LANGUAGE_ATTRIBUTE = 'parameter:core.conf:lang';
+
 export const userPath = (login: string) => `/a/user/${encodeURIComponent(login)}`;
 
 export const partyOf = ({ Uuid, Login, Attributes }: User): Party => ({

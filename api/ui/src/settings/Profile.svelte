@@ -1,24 +1,33 @@
 <script lang="ts">
-  import { get } from '../core/api';
+  import { get, put } from '../core/api';
   import { liveResource } from '../core/changes.svelte';
-  import { openDialog } from '../core/overlays.svelte';
+  import { openDialog, report } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
   import { session } from '../core/session.svelte';
-  import { language, LANGUAGES, setLanguage, t } from '../language/language';
-  import { partyOf, userPath, type User } from '../people/contacts';
+  import { remember } from '../core/storage';
+  import { setLanguage, t } from '../language/language';
+  import { LANGUAGE_ATTRIBUTE, partyOf, userPath, type User } from '../people/contacts';
   import Avatar from '../ui/Avatar.svelte';
+  import LanguageField from '../ui/LanguageField.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import SelectField from '../ui/SelectField.svelte';
   import ConfirmEmailDialog from './ConfirmEmailDialog.svelte';
   import ProfileDialog from './ProfileDialog.svelte';
 
-  const languages = Object.fromEntries(
-    [...LANGUAGES, language].map((tag) => [
-      tag,
-      new Intl.DisplayNames(tag, { type: 'language' }).of(tag)!,
-    ]),
-  );
   const account = liveResource((signal) => get<User>(userPath(session.user.login), { signal }));
+
+  async function chooseLanguage(tag: string) {
+    const was = session.language;
+    session.language = tag;
+    try {
+      await put(userPath(session.user.login), { Attributes: { [LANGUAGE_ATTRIBUTE]: tag } });
+    } catch (error) {
+      session.language = was;
+      throw error;
+    }
+    remember('language', '');
+    setLanguage(tag, session.organisation.language);
+  }
 </script>
 
 <section class="section form-width">
@@ -41,11 +50,19 @@
       </div>
     {/snippet}
   </Loaded>
+  <div class="two">
+    <LanguageField
+      label={t`Language`}
+      none={t`Automatic`}
+      bind:value={
+        () => session.language, (tag) => void report(t`That didn't work`, () => chooseLanguage(tag))
+      }
+    />
+  </div>
 </section>
 <section class="section form-width">
   <h2>{t`Appearance in this browser`}</h2>
   <div class="two">
-    <SelectField label={t`Language`} options={languages} bind:value={() => language, setLanguage} />
     <SelectField
       label={t`Theme`}
       options={{ system: t`Like the system`, light: t`Light`, dark: t`Dark` }}

@@ -65,6 +65,11 @@
       preferences.theme === 'system'
         ? matchMedia('(prefers-color-scheme: dark)').matches
         : preferences.theme === 'dark';
+    const links = session.links.map(({ Label, Url }) => ({
+      label: Label,
+      icon: 'globe',
+      run: () => open(Url, '_blank', 'noreferrer'),
+    }));
     openMenu(event, session.user.name, [
       [
         { label: t`Settings`, icon: 'settings', run: () => navigate('/me/profile') },
@@ -81,6 +86,7 @@
           run: () => openDialog(Shortcuts, {}),
         },
       ],
+      ...(links.length > 0 ? [links] : []),
       [{ label: t`Sign out`, icon: 'key', run: session.signOut }],
     ]);
   }

@@ -32,6 +32,8 @@
   let stage: HTMLElement;
 
   onMount(() => {
+    for (const [variable, value] of Object.entries(file.shades ?? {}))
+      document.documentElement.style.setProperty(variable, value);
     frameElement?.dispatchEvent(new Event('ready'));
     stage.focus({ preventScroll: true });
   });

@@ -15,6 +15,8 @@ interface SharedFile {
   namesakes: string[];
   mayDownload: boolean;
   isLimited: boolean;
+  /** The CSS variables of the organisation's colour. A node of an older release sends none. */
+  shades?: Record<string, string>;
 }
 
 type ReaderQuery = { as: 'bytes' | 'text' | 'picture'; encoding?: string };

@@ -8,6 +8,14 @@ const unquoted = (text: string) =>
     .replaceAll('=\n', '')
     .replace(/=([0-9A-F]{2})/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
 
+/** A text with many letters outside ASCII comes in Base64. Each character stands for a byte. */
+function decoded(mail: string) {
+  const [head, body] = mail.split('\n\n');
+  return /^Content-Transfer-Encoding: base64/m.test(head)
+    ? `${head}\n\n${Buffer.from(body, 'base64').toString('latin1')}`
+    : unquoted(mail);
+}
+
 export async function startMailbox() {
   const mails: string[] = [];
   const server = createServer((socket) => {
@@ -17,7 +25,7 @@ export async function startMailbox() {
     lines.on('error', () => socket.destroy());
     lines.on('line', (line) => {
       if (text !== undefined && line !== '.') return void (text += `${line}\n`);
-      if (text !== undefined) mails.push(unquoted(text));
+      if (text !== undefined) mails.push(decoded(text));
       text = line === 'DATA' ? '' : undefined;
       socket.write(line === 'DATA' ? '354 go on\r\n' : '250 ok\r\n');
     });

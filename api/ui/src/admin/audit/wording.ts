@@ -15,7 +15,7 @@ const ACTIONS: Record<string, string> = {
   'put-user-group': t`Save group`,
   'put-connector': t`Save connector`,
   'delete-connector': t`Delete connector`,
-  'put-organisation': t`Save name and logo`,
+  'put-organisation': t`Save organisation settings`,
 };
 
 export const actionOf = ({ Action }: AuditEvent) =>

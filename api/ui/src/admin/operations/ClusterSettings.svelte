@@ -12,6 +12,7 @@
   import Screen from '../../ui/Screen.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
+  import FaceFields from './FaceFields.svelte';
   import LogoField from './LogoField.svelte';
   import NodeSetups from './NodeSetups.svelte';
   import SettingsForm from './SettingsForm.svelte';
@@ -34,7 +35,11 @@
   title={t`Settings`}
   subtitle={t`These apply to the whole cluster. Addresses and certificates are in each node’s configuration file.`}
 >
-  <SettingsForm title={t`Organisation`} action={t`Save name and logo`} path="/a/skep/organisation">
+  <SettingsForm
+    title={t`Organisation`}
+    action={t`Save organisation settings`}
+    path="/a/skep/organisation"
+  >
     {#snippet fields(organisation: Schema<'skepOrganisation'>)}
       <TextField
         label={t`Name of the organisation`}
@@ -43,6 +48,14 @@
         bind:value={organisation.Name}
       />
       <LogoField bind:value={organisation.Logo} />
+      <!-- The server sends no links until an upgrade is finished. -->
+      {#if organisation.Links}
+        <FaceFields
+          bind:accent={() => organisation.Accent ?? '', (accent) => (organisation.Accent = accent)}
+          bind:language={() => organisation.Language ?? '', (tag) => (organisation.Language = tag)}
+          bind:links={organisation.Links}
+        />
+      {/if}
     {/snippet}
   </SettingsForm>
   <SettingsForm title={t`Sharing`} action={t`Save sharing settings`} path="/a/skep/share/rules">
