@@ -9,6 +9,7 @@ use skep_placement::ids::RecordId;
 use super::rights_change::{name_of, workspace_of};
 use crate::command::hex;
 use crate::keys::WorkspaceKey;
+use crate::state::accounts::duties;
 use crate::state::resource_policy::Visibility;
 use crate::state::{people, read};
 use crate::store::{ReadState, StateError};
@@ -25,7 +26,7 @@ const ENTRIES_MAX: usize = 64;
 pub(super) struct AuditedObject {
     id: Bytes,
     name: String,
-    /// Statements about who can see, edit or manage it.
+    /// Statements about who can see, edit or manage it, and about the duties of a role.
     pub(super) visibility: BTreeSet<String>,
     /// The id of its root, if it has exactly one.
     pub(super) entry: Bytes,
@@ -45,10 +46,14 @@ impl AuditedObject {
         }
         let Some(role) = role_of(command).and_then(parsed) else { return Ok(None) };
         let Some(holder) = people::role_holder(state, role)? else { return Ok(None) };
+        let mut visibility = statements(state, &Visibility::of_holder(&holder))?;
+        if let people::RoleHolder::Role(record) = &holder {
+            visibility.extend(duties::described(record).map(str::to_owned));
+        }
         Ok(Some(Self {
             id: people::record_bytes(role),
             name: name_of(state, role)?.trim_matches('"').to_owned(),
-            visibility: statements(state, &Visibility::of_holder(&holder))?,
+            visibility,
             ..Self::default()
         }))
     }

@@ -9,8 +9,9 @@ use skep_placement::ids::RecordId;
 
 use self::ancestry::Ancestry;
 use super::{Found, page};
-use crate::keys::{AppliedIndexKey, AuditKey};
+use crate::keys::{AppliedIndexKey, AuditKey, TrailingName, UserByLoginKey};
 use crate::state::audit::event;
+use crate::state::name::folded_login;
 use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
@@ -41,7 +42,7 @@ pub(super) fn search(
     let (mut lines, mut more) = (Vec::new(), false);
     let mut ancestry = Ancestry::of(state, search);
     for row in rows {
-        let (key, record) = row?;
+        let (key, mut record) = row?;
         let stamp = record.stamp;
         let is_beyond =
             if search.oldest_first { stamp >= period.end } else { stamp < period.start };
@@ -54,6 +55,9 @@ pub(super) fn search(
         }
         (progress.index, progress.sub, progress.stamp) = (key.index, key.sub, stamp);
         progress.lines_read += 1;
+        if search.hides_unknown_logins {
+            hide_unknown_login(state, &mut record)?;
+        }
         if !period.contains(&stamp) || !passes(search, &record, &ancestry.sought_above(&record)?) {
             continue;
         }
@@ -98,6 +102,22 @@ fn first_index_since(state: &dyn ReadState, stamp: u64, end: u64) -> Result<u64,
         }
     }
     Ok(low)
+}
+
+/// Replaces the login of a refused request, unless it names an account, a link or the operator. It
+/// may be a password or a token that somebody has put into the wrong field.
+fn hide_unknown_login(state: &dyn ReadState, record: &mut AuditRecord) -> Result<(), StateError> {
+    let is_refusal = matches!(record.action.as_str(), "sign-in" | "request");
+    let claimed = record.actor.as_mut().filter(|actor| is_refusal && actor.user.is_empty());
+    let Some(actor) = claimed else { return Ok(()) };
+    let key = UserByLoginKey { login: TrailingName(folded_login(&actor.login)) };
+    if !matches!(actor.login.as_str(), "" | "operator")
+        && actor.login.parse::<RecordId>().is_err()
+        && read::get(state, &key)?.is_none()
+    {
+        "(unknown)".clone_into(&mut actor.login);
+    }
+    Ok(())
 }
 
 fn passes(search: &AuditSearch, record: &AuditRecord, within: &[&str]) -> bool {

@@ -1,4 +1,5 @@
-//! The rules for accounts: connectors and tickets.
+//! The rules for accounts: connectors, duties and tickets.
 
 pub(crate) mod connector;
+pub(crate) mod duties;
 pub(super) mod ticket;

@@ -65,6 +65,7 @@ impl SavedForm {
     pub fn of_role(record: &RoleRecord) -> Self {
         let mut form = Self::new(&record.id, &record.policies, record.label.clone().into_bytes());
         form.ranks.extend(record.auto_applies.iter().map(|it| (format!("profile {it}"), 1)));
+        form.ranks.extend(record.duties.iter().map(|it| (format!("duty {it}"), 1)));
         form.ranks.insert("overrides".to_owned(), record.force_override.into());
         form
     }

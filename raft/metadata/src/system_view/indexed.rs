@@ -10,7 +10,7 @@ use crate::keys::indexes::{
     ClassSizeKey, HolderByNameKey, HoldersRevisionKey, JobByUserKey, WorkspaceByClassKey,
     WorkspacesRevisionKey,
 };
-use crate::keys::{JobByStateKey, WorkspaceKey};
+use crate::keys::{Descending, JobByStateKey, WorkspaceKey};
 use crate::level::Level;
 use crate::state::indexes::derived::{WorkspaceClass, name_hash};
 use crate::state::{indexes, read};
@@ -97,6 +97,31 @@ impl SystemView {
         }
         let total = self.one(&ClassSizeKey { class })?.unwrap_or(0);
         Ok(Some(WorkspacePage { ids, total: usize::try_from(total).unwrap_or(usize::MAX) }))
+    }
+
+    /// Returns the creation stamps and ids of up to `limit` workspaces of a class, newest first.
+    /// They follow the pair `after`, whose workspace need not exist any more.
+    pub fn workspaces_from(
+        &self,
+        class: WorkspaceClass,
+        after: (Descending, RecordId),
+        limit: usize,
+    ) -> Result<Vec<(Descending, RecordId)>, StateError> {
+        if self.is_indexed()? {
+            let class = class as u8;
+            let key = WorkspaceByClassKey { class, created_at: after.0, workspace: after.1 };
+            let rows = read::rows_after(self.state(), &[&class], &key).take(limit);
+            return rows.map(|row| row.map(|(key, ())| (key.created_at, key.workspace))).collect();
+        }
+        let mut found = Vec::new();
+        for workspace in self.ids_in(class)? {
+            let record = read::expect(self.state(), &WorkspaceKey { workspace })?;
+            found.push((Descending(record.created_at), workspace));
+        }
+        found.retain(|position| *position > after);
+        found.sort_unstable();
+        found.truncate(limit);
+        Ok(found)
     }
 
     /// Returns ids that include every user with this login and every user group with this name,

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::command::hex;
+use crate::state::accounts::duties;
 use crate::wire::meta::v1::{PutRole, PutUserGroup, SaveUser, SetMembers, SetRoles};
 
 pub(crate) fn group(command: &PutUserGroup) -> String {
@@ -10,8 +11,9 @@ pub(crate) fn group(command: &PutUserGroup) -> String {
 }
 
 pub(crate) fn role(command: &PutRole) -> String {
-    let role = command.role.as_ref();
-    role.map(|role| format!("{} {}", hex(&role.id), role.label)).unwrap_or_default()
+    let Some(role) = &command.role else { return String::new() };
+    let name = format!("{} {}", hex(&role.id), role.label);
+    duties::described(role).fold(name, |text, duty| format!("{text}, with {duty}"))
 }
 
 pub(crate) fn roles(command: &SetRoles) -> String {

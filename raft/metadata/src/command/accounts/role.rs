@@ -10,6 +10,7 @@ use super::{membership, owned, user};
 use crate::command::access::{grant, rights_revision};
 use crate::command::compare_and_set;
 use crate::keys::{OwnedKey, OwnedKind, RetiredIdKey, RoleKey};
+use crate::state::accounts::duties;
 use crate::state::machines::cluster;
 use crate::state::people::{self, PROFILES, owned_key, profile_key};
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
@@ -34,6 +35,7 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutRole) -> Resul
         Some(was) if was.force_override != role.force_override || was.policies != role.policies => {
             rights_revision::raise(transaction);
         }
+        Some(was) if was.duties != role.duties => rights_revision::raise(transaction),
         Some(_) => {}
     }
     apply_to_profiles(transaction, role)?;
@@ -114,6 +116,7 @@ fn check(role: &RoleRecord) -> Result<(), Stop> {
     if known.count() != role.auto_applies.len() {
         return Err(invalid("a profile is unknown or named twice"));
     }
+    duties::check(role)?;
     resource_policy::check(&role.policies)
 }
 

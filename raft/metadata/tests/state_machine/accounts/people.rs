@@ -6,7 +6,7 @@ use skep_metadata::keys::{MemberKey, StateKey};
 use skep_metadata::store::Changes;
 use skep_metadata::wire::meta::v1::identity_command::What;
 use skep_metadata::wire::meta::v1::{
-    DeleteRole, DeleteUser, DeleteUserGroup, Done, EntryRights, GrantRecord, IdentityCommand,
+    DeleteRole, DeleteUser, DeleteUserGroup, Done, Duty, EntryRights, GrantRecord, IdentityCommand,
     PutGrants, PutRole, PutUser, PutUserGroup, Rejection, RejectionCode, RoleRecord, SetMembers,
     SetRoles, UserGroupRecord, UserProfile, UserRecord, command,
 };
@@ -84,6 +84,36 @@ fn the_role_order_is_groups_then_profile_then_list_then_user_then_overrides() {
     damage.put(MemberKey::FAMILY, stray.to_bytes(), bytes::Bytes::new());
     group.store.commit(damage).unwrap();
     assert_eq!(people_violations(&*group.store.snapshot()).unwrap().len(), 1);
+}
+
+#[test]
+fn a_change_of_duties_is_a_change_of_rights_and_reaches_no_team_or_guest() {
+    let group = &mut made();
+    let with = |duties: &[Duty], role| RoleRecord {
+        duties: duties.iter().map(|duty| i32::from(*duty)).collect(),
+        ..role
+    };
+    let auto_applies = vec![UserProfile::Shared.into(), UserProfile::Standard.into()];
+    let for_all = RoleRecord { auto_applies, ..RoleRecord::default() };
+    put_user(group, 200, UserRecord::default()).unwrap();
+    put_user(group, 201, UserRecord { profile: UserProfile::Shared.into(), ..Default::default() })
+        .unwrap();
+    for refused in [
+        with(&[Duty::Auditor], team_of(200)),
+        with(&[Duty::Auditor, Duty::Auditor], RoleRecord::default()),
+        with(&[Duty::Unspecified], RoleRecord::default()),
+    ] {
+        assert_eq!(code(put_role(group, 300, refused)), RejectionCode::Invalid);
+    }
+    put_role(group, 300, for_all.clone()).unwrap();
+    for duties in [&[Duty::HelpDesk][..], &[]] {
+        let before = group.view().rights_revision().unwrap();
+        put_role(group, 300, with(duties, for_all.clone())).unwrap();
+        let view = group.view();
+        assert!(view.rights_revision().unwrap() > before, "commands in flight are decided again");
+        let of = |user| view.duties_of(&view.user(record(user)).unwrap().unwrap()).unwrap();
+        assert_eq!((Vec::from_iter(of(200)), of(201).len()), (duties.to_vec(), 0));
+    }
 }
 
 #[test]
