@@ -6,6 +6,7 @@
 pub mod attempts;
 pub mod authenticator;
 pub mod credentials;
+pub(crate) mod duties;
 pub(crate) mod gate;
 pub(crate) mod oauth;
 pub mod password;

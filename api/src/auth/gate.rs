@@ -31,7 +31,11 @@ pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, F
         let gone = || Failure::new(ErrorCode::Unauthorized, "there is no such user any more");
         Person::at_gate(view, identity.user)?.ok_or_else(gone)?
     };
-    rules.admit(&person, who.facts()).map_err(refusal)?;
+    if let Err(closed) = rules.admit(&person, who.facts())
+        && !super::duties::admit(view, who, &closed)?
+    {
+        return Err(refusal(closed));
+    }
     if identity.link && !who.facts().request.path.starts_with("/public/") {
         // If a rule blocks the pages of public links, it must also block the REST calls of their
         // visitors. So check the visitor as if they had requested a link's page.

@@ -34,13 +34,19 @@ pub(super) fn restricting(
     }
 }
 
-/// Returns true if a grant, a security policy or a namespace allows this role anything.
+/// Returns true if a role has a duty.
+pub(super) fn has_duty(view: &SystemView, role: RecordId) -> Result<bool, StateError> {
+    Ok(view.role(role)?.is_some_and(|role| !role.duties.is_empty()))
+}
+
+/// Returns true if a duty, a grant, a security policy or a namespace allows this role anything.
 pub(super) fn gives_access(view: &SystemView, role: RecordId) -> Result<bool, StateError> {
     let gives = |grant: &GrantRecord| bits::anywhere(grant) != 0 || !grant.policy_group.is_empty();
     let subject = format!("role:{role}");
     let namespaces = view.namespaces()?;
     let mut rows = namespaces.iter().flat_map(|namespace| &namespace.policies);
     Ok(view.grants_of(role)?.iter().any(gives)
+        || has_duty(view, role)?
         || Rules::of(view)?.favour_role(role)
         || rows.any(|row| row.allow && row.subject.eq_ignore_ascii_case(&subject)))
 }

@@ -14,7 +14,7 @@ use skep_placement::ids::RecordId;
 use super::accounts::{ConnectorAccounts, is_closed_by_connector};
 use super::person::{Membership, OutsidePerson, one_line};
 use super::recreated::RolesByGroup;
-use super::restrictions::{gives_access, restricting};
+use super::restrictions::{gives_access, has_duty, restricting};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::paths::name::login_of;
@@ -33,6 +33,9 @@ pub(super) struct Statement {
     pub(super) admission: Membership,
     /// The roles with restrictions whose groups have been replaced by groups of this person.
     pub(super) former_roles: BTreeSet<RecordId>,
+    /// True if an ambiguous group leads to a new role with both restrictions and a duty. Giving it
+    /// and withholding it could each show the person too much.
+    has_doubtful_duty: bool,
 }
 
 impl Statement {
@@ -72,7 +75,13 @@ impl Statement {
             Membership::Ambiguous if has_access => Membership::Yes,
             admission => admission,
         };
-        let mut statement = Self { confirm, user, admission, former_roles: BTreeSet::new() };
+        let mut statement = Self {
+            confirm,
+            user,
+            admission,
+            former_roles: BTreeSet::new(),
+            has_doubtful_duty: false,
+        };
         statement.add_roles(accounts, person)?;
         statement.add_former_roles(accounts, &roles.former(person))?;
         Ok(statement)
@@ -97,6 +106,7 @@ impl Statement {
             user: Some(user.clone()),
             admission: Membership::No,
             former_roles: BTreeSet::new(),
+            has_doubtful_duty: false,
         };
         statement.keep(accounts, &statement.given(), keys)?;
         Ok(statement)
@@ -135,6 +145,11 @@ impl Statement {
             let why = "a login cannot be a UUID, which would name another user";
             return Err(Failure::new(ErrorCode::NameInvalid, why));
         }
+        if self.has_doubtful_duty {
+            let why = "an ambiguous group would give this person a duty; an administrator must \
+                       give the group's full name";
+            return Err(Failure::new(ErrorCode::Forbidden, why));
+        }
         if self.confirm.roles.len() > ROLES_PER_USER_MAX {
             let why = format!(
                 "more than {ROLES_PER_USER_MAX} of this person's groups would become roles; an \
@@ -169,6 +184,9 @@ impl Statement {
         let held = &doubtful & &self.given();
         self.keep(accounts, &held, &ambiguous)?;
         let restricting = self.restricting(accounts, &(&doubtful - &held))?;
+        for role in &restricting {
+            self.has_doubtful_duty |= has_duty(accounts.view, *role)?;
+        }
         self.keep(accounts, &restricting, &ambiguous)
     }
 

@@ -47,3 +47,9 @@ pub const SHARE_NOTICES: usize = 10_000;
 pub const SHARE_MAILS: usize = 50;
 /// The time for which changes are batched before sockets check for new messages and notices.
 pub const SIGNAL_PAUSE: Duration = Duration::from_millis(50);
+/// The maximum number of shares that one page of the report of all shares looks at.
+pub(crate) const REPORT_SHARES_EXAMINED: usize = 10_000;
+/// The number of items and members at which such a page ends early.
+pub(crate) const REPORT_PAGE_PARTS: usize = 2_000;
+/// The maximum number of items whose paths one query of that report looks up.
+pub(crate) const REPORT_ITEMS_LOCATED: usize = 100;

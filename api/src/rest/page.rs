@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::people::duty_name::DutyName;
+use crate::auth::duties;
 use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::language::Language;
@@ -60,6 +62,9 @@ pub(crate) struct StartResponse {
     login: String,
     display_name: String,
     is_admin: bool,
+    /// The duties that the caller has through roles.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    duties: Vec<DutyName>,
     /// The limit for each personal folder, in bytes. 0 means unlimited.
     quota_bytes: String,
     workspaces: Vec<WorkspaceSummary>,
@@ -124,6 +129,7 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         login: caller.login().to_owned(),
         display_name: user.map(|user| user.display_name).unwrap_or_default(),
         is_admin: caller.is_admin(),
+        duties: DutyName::of_all(duties::held(caller.view(), caller.who())?),
         quota_bytes: caller.who().quota().0.to_string(),
         workspaces: workspaces.collect(),
         organisation: organisation::OrganisationMessage::of(&caller, stored),

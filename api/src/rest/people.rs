@@ -3,6 +3,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod contacts;
+pub(crate) mod duty_name;
 pub(crate) mod import;
 mod messages;
 pub(crate) mod roles;

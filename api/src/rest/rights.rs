@@ -100,7 +100,7 @@ pub(crate) struct HolderMessage {
 }
 
 /// Explains why a user may or may not do something. Users may ask about themselves. A share's
-/// owner may ask about its members, and administrators may ask about anyone.
+/// owner may ask about its members, and administrators and auditors about anyone.
 #[utoipa::path(
     post, path = "/a/skep/rights", tag = "rights", request_body = RightsRequest,
     responses((status = 200, body = RightsResponse), (status = 404, body = RestError))
@@ -121,7 +121,7 @@ pub(crate) async fn explain(request: RestRequest) -> RestResult {
     }))
 }
 
-/// Lists everyone who may do something. For administrators, and for the owner of a share.
+/// Lists everyone who may do something. For administrators, auditors, and the owner of a share.
 #[utoipa::path(
     post, path = "/a/skep/rights/who", tag = "rights", request_body = RightsRequest,
     responses((status = 200, body = HoldersResponse), (status = 404, body = RestError))

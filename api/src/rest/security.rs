@@ -1,4 +1,5 @@
-//! The calls for security policies and the audit log. All are for administrators.
+//! The calls for security policies and the audit log. Auditors may read the log, and all the
+//! rest is for administrators.
 
 pub(crate) mod audit;
 pub(crate) mod chart;
@@ -7,6 +8,7 @@ pub(crate) mod policies;
 mod references;
 
 use crate::app::Caller;
+use crate::auth::duties::oversee;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::route_table::{RouteTable, delete, get, post};
 use crate::exchange::wire::RestRequest;
@@ -31,9 +33,10 @@ async fn administrator(request: &RestRequest) -> Result<Caller, Failure> {
     Ok(caller)
 }
 
-/// Like [`administrator`], but also writes the audit lines that still wait on this node.
+/// Authenticates an administrator or an auditor, and writes the audit lines that wait on this node.
 async fn auditor(request: &RestRequest) -> Result<Caller, Failure> {
-    let caller = administrator(request).await?;
+    let caller = request.caller().await?;
+    let _proof = oversee(&caller)?;
     caller.service().audit_queue().write(caller.context().deadline()).await;
     Ok(caller.continued())
 }

@@ -9,6 +9,7 @@ pub(crate) mod links;
 mod messages;
 pub(crate) mod ownerless_homes;
 mod public_buckets;
+mod report;
 mod resources;
 mod resuming;
 mod rules;
@@ -42,6 +43,8 @@ use crate::service::sharing::{Share, check_texts, reread, viewer};
     links::get_link,
     links::delete_link,
     links::link_qr_code,
+    report::report_shares,
+    report::export_shares,
     resources::list_shares,
     resources::put_share_policies,
     resuming::resume_share,
@@ -65,6 +68,8 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/share/cell/{uuid}/members", patch(cells::change_cell_members))
         .route("/skep/share/cell/{uuid}/leave", post(cells::leave_cell))
         .route("/skep/share/link/{uuid}/qr", get(links::link_qr_code))
+        .route("/skep/share/report", post(report::report_shares))
+        .route("/skep/share/report/export", post(report::export_shares))
         .route("/skep/share/resume", post(resuming::resume_share))
         .route("/skep/share/try", post(cells::try_cell))
         .route("/skep/share/rules", get(rules::get_sharing_rules).put(rules::put_sharing_rules))
@@ -126,6 +131,16 @@ fn check_fixed_fields(
         return Err(bad("Policies: this call cannot change them; use PUT /a/share/policies"));
     }
     Ok(())
+}
+
+/// Parses the kind of shares that a list asks for.
+fn scope_named(share_type: &str) -> Result<Option<WorkspaceScope>, Failure> {
+    match share_type {
+        "" | "ANY" => Ok(None),
+        "LINKS" => Ok(Some(WorkspaceScope::Link)),
+        "CELLS" => Ok(Some(WorkspaceScope::Room)),
+        _ => Err(bad("ShareType: use ANY, LINKS or CELLS")),
+    }
 }
 
 fn etag(share: &Share) -> String {

@@ -46,6 +46,7 @@ use crate::service::sign_in::AccountProof;
     passwords::request_reset,
     passwords::reset,
     passwords::invite,
+    passwords::send_reset,
     mail::settings,
     mail::put_settings,
     mail::send_test,
@@ -74,6 +75,7 @@ pub(super) fn routes() -> RouteTable {
         .route("/auth/reset-password-token/{login}", put(passwords::request_reset))
         .route("/auth/reset-password", post(passwords::reset))
         .route("/skep/user/{login}/invite", post(passwords::invite))
+        .route("/skep/user/{login}/reset-password", post(passwords::send_reset))
         .route("/skep/mail", get(mail::settings).put(mail::put_settings))
         .route("/skep/mail/test", post(mail::send_test))
         .route("/mailer/send", post(mail::send))
@@ -86,13 +88,16 @@ struct AccountQuery {
     user: Option<String>,
 }
 
-/// Authorizes access to the credentials of the account that the query names, or of the caller.
-fn account(caller: &Caller, uri: &Uri) -> Result<AccountProof, Failure> {
+/// Returns the login that the query names, unless it is the caller's.
+fn other_login(caller: &Caller, uri: &Uri) -> Result<Option<String>, Failure> {
     let Query(query) = Query::<AccountQuery>::try_from_uri(uri)
         .map_err(|rejection| Failure::new(ErrorCode::BadRequest, rejection.body_text()))?;
-    let Some(login) = query.user.filter(|login| login != caller.login()) else {
-        return caller.own();
-    };
+    Ok(query.user.filter(|login| login != caller.login()))
+}
+
+/// Authorizes access to the credentials of the account that the query names, or of the caller.
+fn account(caller: &Caller, uri: &Uri) -> Result<AccountProof, Failure> {
+    let Some(login) = other_login(caller, uri)? else { return caller.own() };
     // Check this before the lookup, so that only administrators learn whether the login exists.
     let _may_administer = caller.administer()?;
     caller.authorize(Account(record_id(&by_login(caller.view(), &login)?.id)))

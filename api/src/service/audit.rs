@@ -1,4 +1,4 @@
-//! The audit log as administrators use it: its settings, searches, counts and exports.
+//! The audit log as administrators and auditors use it: its settings, searches, counts and exports.
 //!
 //! Each Raft group stores its own audit records (*lines*), so every query goes to all groups.
 
@@ -22,11 +22,15 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::GroupId;
 
 use super::{Service, id_bytes, required};
-use crate::auth::rights::{Action, Administer, Authorized, Cluster, Subject};
+use crate::auth::duties::Oversight;
+use crate::auth::rights::{Action, Administer, Authorized, Cluster, ReadAccount, Subject};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::request::facts::for_the_record;
+
+/// The proof that the caller is an administrator or an auditor.
+pub(crate) type OversightProof = Authorized<ReadAccount, Oversight>;
 
 /// The log index and sequence number of an audit line. Zeros stand for the start of a search.
 type LinePosition = (u64, u32);
@@ -36,6 +40,11 @@ pub(crate) struct AuditCounts {
     pub(crate) counts: Vec<u64>,
     /// False if older lines were left unread.
     pub(crate) is_complete: bool,
+}
+
+/// Keeps an auditor from reading or guessing a secret that somebody has sent as a login.
+fn as_permitted(proof: &OversightProof, search: AuditSearch) -> AuditSearch {
+    AuditSearch { hides_unknown_logins: !proof.is_by_administrator(), ..search }
 }
 
 impl Service {
@@ -54,10 +63,11 @@ impl Service {
     /// Counts the matching lines in each of the search's buckets.
     pub(crate) async fn count_audit(
         &self,
-        _proof: Authorized<Administer, Cluster>,
+        proof: OversightProof,
         search: &AuditSearch,
         context: &RequestContext,
     ) -> Result<AuditCounts, Failure> {
+        let search = &as_permitted(&proof, search.clone());
         let mut counts = vec![0; search.bucket_starts.len()];
         let groups = self.audit_groups(context).await?;
         let mut open: Vec<_> = groups.into_iter().map(|group| (group, (0, 0))).collect();

@@ -7,6 +7,7 @@
 pub(crate) mod attributes;
 pub(crate) mod directory;
 pub(crate) mod groups;
+pub(crate) mod help_desk;
 pub mod identity;
 pub(crate) mod import;
 mod policies;
@@ -17,13 +18,14 @@ use skep_metadata::state::people::{RoleHolder, is_internal};
 use skep_metadata::state::resource_policy::{ObjectAction, Subjects, Visibility};
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::UserRecord;
 use skep_metadata::wire::meta::v1::identity_command::What;
+use skep_metadata::wire::meta::v1::{Duty, UserRecord};
 use skep_placement::ids::RecordId;
 
 use super::is_outdated;
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
+use crate::auth::duties;
 use crate::auth::rights::{ChangeAccount, ReadAccount, Subject};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -34,18 +36,26 @@ pub(crate) struct Viewer {
     pub view: SystemView,
     pub user: UserRecord,
     pub subjects: Subjects,
+    /// True if the viewer's request carries the duty of a help desk.
+    pub is_help_desk: bool,
 }
 
 impl Viewer {
     pub(crate) fn of(view: &SystemView, user: RecordId) -> Result<Self, Failure> {
         let user = view.user(user)?.ok_or_else(|| forbidden("this needs a user account"))?;
-        Ok(Self { view: view.clone(), subjects: Subjects::of(view, &user)?, user })
+        Ok(Self {
+            view: view.clone(),
+            subjects: Subjects::of(view, &user)?,
+            user,
+            is_help_desk: false,
+        })
     }
 
     /// Returns a viewer for whom the conditions of resource policies are evaluated.
     pub(crate) fn asking(view: &SystemView, who: &SignedIn) -> Result<Self, Failure> {
         let mut viewer = Self::of(view, who.identity().user)?;
         viewer.subjects.facts = Some(who.facts().clone());
+        viewer.is_help_desk = duties::held(view, who)?.contains(&Duty::HelpDesk);
         Ok(viewer)
     }
 

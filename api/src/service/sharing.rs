@@ -18,6 +18,7 @@ pub(crate) mod icons;
 pub(crate) mod links;
 pub(super) mod moved_root;
 pub(crate) mod recipients;
+pub(crate) mod report;
 pub(crate) mod resuming;
 pub(crate) mod roots;
 pub(crate) mod sweep;

@@ -10,7 +10,7 @@ pub(crate) mod id_token;
 mod issue;
 pub(crate) mod key_pairs;
 pub(crate) mod key_setup;
-mod mailed;
+pub(crate) mod mailed;
 pub(crate) mod oauth;
 pub(crate) mod rsa_key;
 pub mod sessions;

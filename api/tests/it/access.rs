@@ -16,6 +16,7 @@ mod browsing;
 mod canary;
 mod copied_notes;
 mod deleted;
+mod duties;
 mod explanations;
 mod future_stamps;
 mod heirs;

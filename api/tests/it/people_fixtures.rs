@@ -113,6 +113,12 @@ impl Node {
         id
     }
 
+    /// Creates a standard user who has a duty, through a role whose id is returned too.
+    pub(crate) async fn person_on_duty(&self, login: &str, duty: &str) -> (Person, String) {
+        let role = self.role(json!({"Label": duty, "Duties": [duty]})).await;
+        (self.person_with(login, json!({"Roles": [{"Uuid": role}]})).await, role)
+    }
+
     /// Replaces the roles and teams of a user.
     pub(crate) async fn set_roles(&self, user: &Person, roles: &[&str]) {
         let roles: Vec<Value> = roles.iter().map(|id| json!({"Uuid": id})).collect();

@@ -17,6 +17,7 @@ mod one_instant;
 mod protections;
 mod readers;
 mod recipients;
+mod report;
 mod resuming;
 pub(crate) mod round_trips;
 mod spread;

@@ -4,6 +4,7 @@ mod connectors;
 mod creators;
 mod factors;
 mod faulty_servers;
+mod help_desk;
 mod mail;
 mod mail_relays;
 mod mass_change;

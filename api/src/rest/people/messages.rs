@@ -8,6 +8,7 @@ use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
 use skep_metadata::wire::meta::v1::{UserGroupRecord, UserRecord};
 use utoipa::ToSchema;
 
+use super::duty_name::DutyName;
 use super::policies_json;
 use crate::error_code::Failure;
 use crate::exchange::wire::seconds;
@@ -45,6 +46,9 @@ pub(crate) struct UserMessage {
     pub policies: Vec<PolicyMessage>,
     /// True if the caller may change these rules.
     pub policies_context_editable: bool,
+    /// Present if the caller may act on this user as a help desk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub can_help: Option<bool>,
 }
 
 impl UserMessage {
@@ -62,7 +66,8 @@ impl UserMessage {
     pub(super) fn of_user(viewer: &Viewer, user: &UserRecord) -> Result<Self, Failure> {
         let roles = roles::shown(viewer, user)?;
         let roles = roles.iter().map(|holder| RoleMessage::brief(viewer, holder)).collect();
-        let message = Self { roles, ..Self::brief(viewer, user)? };
+        let can_help = viewer.helps(user)?.then_some(true);
+        let message = Self { roles, can_help, ..Self::brief(viewer, user)? };
         Ok(message.with_rules(viewer, &Visibility::of_user(user)))
     }
 
@@ -104,6 +109,9 @@ pub(crate) struct RoleMessage {
     group_role: bool,
     /// The profiles whose users have the role automatically.
     auto_applies: Vec<String>,
+    /// The duties of the internal users who have the role.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    duties: Vec<DutyName>,
     /// True if the role counts after a user's own role.
     force_override: bool,
     /// The time of the last change, in seconds since the Unix epoch.
@@ -144,6 +152,7 @@ impl RoleMessage {
             RoleHolder::Role(role) => {
                 let profiles = role.auto_applies().map(profile_name);
                 message.auto_applies = profiles.map(str::to_owned).collect();
+                message.duties = DutyName::of_all(role.duties());
                 message.revision = role.changed_at.to_string();
                 message.force_override = role.force_override;
                 message.last_updated = i32::try_from(seconds(role.changed_at)).unwrap_or(i32::MAX);

@@ -7,6 +7,7 @@ use skep_metadata::wire::meta::v1::UserProfile;
 use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
+use super::duty_name::DutyName;
 use super::messages::RoleMessage;
 use super::{policies_of, role_id};
 use crate::error_code::Failure;
@@ -33,6 +34,8 @@ pub(crate) struct PutRoleRequest {
     is_team: Option<bool>,
     /// The profiles whose users have the role automatically.
     auto_applies: Option<Vec<String>>,
+    /// The duties of the internal users who have the role. This is a Skep extension.
+    duties: Option<Vec<DutyName>>,
     /// Makes the role count after a user's own role.
     force_override: Option<bool>,
     /// The rules of its visibility.
@@ -86,6 +89,7 @@ pub(crate) async fn put_role(Path(uuid): Path<String>, request: RestRequest) -> 
         label: sent.label,
         is_team: sent.is_team,
         auto_applies: sent.auto_applies.as_deref().map(profiles).transpose()?,
+        duties: sent.duties.map(|names| names.into_iter().map(Into::into).collect()),
         force_override: sent.force_override,
         policies: sent.policies.as_deref().map(policies_of).transpose()?,
     };

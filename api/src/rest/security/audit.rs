@@ -12,6 +12,7 @@ use utoipa::ToSchema;
 use super::log_message::LogMessage;
 use super::{administrator, auditor, bad};
 use crate::app::Caller;
+use crate::auth::duties::oversee;
 use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
@@ -95,7 +96,7 @@ pub(crate) async fn search_audit(request: RestRequest) -> RestResult {
     }
     let cursor = if is_live { asked.after.parse()? } else { asked.cursor.parse()? };
     let search = AuditSearch { oldest_first: is_live, ..syntax::parse(&asked.query)? };
-    let (service, proof) = (caller.service(), caller.administer()?);
+    let (service, proof) = (caller.service(), oversee(&caller)?);
     let mut reader = service.read_audit(proof, search, &cursor, caller.context()).await?;
     for _page in 0..asked.page {
         let skipped = reader.next_lines(size, limits::AUDIT_LINES_SEARCHED).await?;
@@ -131,8 +132,7 @@ pub(crate) async fn count_audit(request: RestRequest) -> RestResult {
     let caller = auditor(&request).await?;
     let asked: ListLogRequest = request.json()?;
     let search = AuditSearch { bucket_starts: vec![0], ..syntax::parse(&asked.query)? };
-    let found =
-        caller.service().count_audit(caller.administer()?, &search, caller.context()).await?;
+    let found = caller.service().count_audit(oversee(&caller)?, &search, caller.context()).await?;
     Ok(answer(LogCount { count: found.counts.iter().sum(), complete: found.is_complete }))
 }
 
@@ -158,7 +158,7 @@ pub(crate) async fn export_audit(request: RestRequest) -> RestResult {
         "XLSX" => (XLSX_TYPE, "attachment; filename=\"audit.xlsx\""),
         _ => return Err(bad("Format: choose CSV or XLSX").into()),
     };
-    let proof = caller.administer()?;
+    let proof = oversee(&caller)?;
     let reader = caller.service().export_audit(proof, &asked.query, caller.context()).await?;
     let body = if media_type == XLSX_TYPE {
         Body::from(export::as_xlsx(reader).await?)

@@ -6,6 +6,7 @@ use time::{Duration, OffsetDateTime};
 use utoipa::ToSchema;
 
 use super::{auditor, bad};
+use crate::auth::duties::oversee;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::service::audit::syntax;
@@ -86,8 +87,7 @@ pub(crate) async fn chart_audit(request: RestRequest) -> RestResult {
         let term = AuditTerm { field: AuditField::MessageId.into(), value: id.to_string() };
         search.clauses.push(AuditClause { terms: vec![term], negated: false });
     }
-    let found =
-        caller.service().count_audit(caller.administer()?, &search, caller.context()).await?;
+    let found = caller.service().count_audit(oversee(&caller)?, &search, caller.context()).await?;
     for (bucket, count) in results.iter_mut().zip(found.counts) {
         let passed = now.clamp(bucket.start, bucket.end) - bucket.start;
         (bucket.count, bucket.relevance) = (count, passed * 100 / (bucket.end - bucket.start));

@@ -19,6 +19,7 @@ use utoipa::ToSchema;
 use super::log_message::LogMessage;
 use super::{administrator, auditor, bad};
 use crate::app::Caller;
+use crate::auth::duties::oversee;
 use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number, seconds};
@@ -192,13 +193,14 @@ pub(crate) async fn delete_policy_group(
 )]
 pub(crate) async fn try_policy_group(request: RestRequest) -> RestResult {
     let caller = auditor(&request).await?;
+    let _is_administrator = caller.administer()?;
     let asked: DryRunRequest = request.json()?;
     let (Ok(since), Ok(until)) = (u64::try_from(asked.since), u64::try_from(asked.until)) else {
         return Err(bad("Since and Until must not be negative").into());
     };
     let mut period = AuditSearch::default();
     syntax::narrow(&mut period, since..if until == 0 { u64::MAX } else { until + 1 });
-    let (draft, proof) = (asked.policy_group.into_record(caller.view())?, caller.administer()?);
+    let (draft, proof) = (asked.policy_group.into_record(caller.view())?, oversee(&caller)?);
     let run = caller.service().try_policy_group(proof, &draft, period, caller.context()).await?;
     let shown = |lines: JudgedLines| DryRunLines {
         count: lines.count,

@@ -15,7 +15,9 @@ use skep_placement::ids::RecordId;
 use super::messages::{
     ListSharesRequest, SharePoliciesRequest, SharePoliciesResponse, SharedResource, SharesResponse,
 };
-use super::{bad, cards, check_if_match, covering, public_buckets, reread, sent_revision};
+use super::{
+    bad, cards, check_if_match, covering, public_buckets, reread, scope_named, sent_revision,
+};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
@@ -36,12 +38,7 @@ use crate::service::sharing::{Share, no_share, viewer};
 pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: ListSharesRequest = request.json()?;
-    let scope = match sent.share_type.as_str() {
-        "" | "ANY" => None,
-        "LINKS" => Some(WorkspaceScope::Link),
-        "CELLS" => Some(WorkspaceScope::Room),
-        _ => return Err(bad("ShareType: use ANY, LINKS or CELLS").into()),
-    };
+    let scope = scope_named(&sent.share_type)?;
     let (Ok(offset), Ok(limit)) = (usize::try_from(sent.offset), usize::try_from(sent.limit))
     else {
         return Err(bad("Offset and Limit cannot be negative").into());

@@ -11,6 +11,7 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult};
 use crate::rest::messages::DoneResponse;
 use crate::secret::Secret;
+use crate::service::sign_in::mailed;
 
 /// Mails a link for choosing a new password. Needs no authentication, and answers alike for all
 /// logins.
@@ -67,4 +68,17 @@ pub(super) async fn invite(Path(login): Path<String>, request: RestRequest) -> R
     let caller = request.caller().await?;
     caller.service().invite(caller.own()?, caller.view(), &login, caller.context()).await?;
     Ok(done("the invitation will be sent"))
+}
+
+/// Mails a link for choosing a new password to a user's confirmed address. For administrators and
+/// the help desk.
+#[utoipa::path(
+    post, path = "/a/skep/user/{Login}/reset-password", tag = "users",
+    operation_id = "send_password_reset",
+    params(("Login" = String, Path, description = "the login")),
+    responses((status = 200, body = DoneResponse), (status = 409, body = RestError))
+)]
+pub(super) async fn send_reset(Path(login): Path<String>, request: RestRequest) -> RestResult {
+    mailed::send_reset(&request.caller().await?, &login).await?;
+    Ok(done("the link will be sent"))
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{EntryKind, TokenKind};
 use utoipa::ToSchema;
 
-use super::{AccountQuery, account, done, uuid_of};
+use super::{AccountQuery, account, done, other_login, uuid_of};
 use crate::auth::oauth::client_name;
 use crate::auth::rights::{ReadTree, WriteContent};
 use crate::auth::token;
@@ -17,6 +17,7 @@ use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::rest::messages::{DoneResponse, PersonalTokenResponse};
 use crate::secret::Secret;
 use crate::service::files::tree::StatRequest;
+use crate::service::people::help_desk;
 use crate::service::people::identity::record_id;
 
 /// The open sessions of an account, most recently renewed first.
@@ -78,15 +79,20 @@ pub(super) async fn end(Path(id): Path<String>, uri: Uri, request: RestRequest) 
     Ok(done("the session has ended"))
 }
 
-/// Ends all sessions of an account except the current one. Personal tokens stay.
+/// Ends all sessions of an account except the current one. Personal tokens stay. A help desk may
+/// name the people whom it serves.
 #[utoipa::path(
     delete, path = "/a/skep/sessions", tag = "session", operation_id = "end_other_sessions",
     params(AccountQuery), responses((status = 200, body = DoneResponse))
 )]
 pub(super) async fn end_others(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let proof = account(&caller, &uri)?;
-    caller.service().end_sessions(proof, caller.view(), None, caller.context()).await?;
+    if let Some(login) = other_login(&caller, &uri)?.filter(|_| !caller.is_admin()) {
+        help_desk::sign_out(&caller, &login).await?;
+    } else {
+        let proof = account(&caller, &uri)?;
+        caller.service().end_sessions(proof, caller.view(), None, caller.context()).await?;
+    }
     Ok(done("the sessions have ended"))
 }
 

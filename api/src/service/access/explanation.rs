@@ -8,12 +8,13 @@ use skep_metadata::state::people::RoleHolder;
 use skep_metadata::state::rights::{
     self, Cause, Facts, Finding, LayerKind, Question, Target, bits,
 };
-use skep_metadata::wire::meta::v1::{PolicyGroupRecord, UserRecord};
+use skep_metadata::wire::meta::v1::{PolicyGroupRecord, UserProfile, UserRecord};
 use skep_placement::ids::RecordId;
 
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
-use crate::auth::rights::{Authorized, ReadAccount, ReadTree, if_allowed};
+use crate::auth::duties::oversee;
+use crate::auth::rights::{Authorized, ReadTree, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::StatRequest;
 use crate::service::paths::instant;
@@ -46,8 +47,11 @@ pub(crate) struct Explained {
 impl Inquiry {
     /// Checks that the caller may ask about the path, and, if `others` is set, about other users.
     pub(super) async fn admit(&self, caller: &Caller, others: bool) -> Result<Viewer, Failure> {
-        let _own = caller.own::<ReadAccount>()?;
-        if !caller.is_admin() {
+        let mut viewer = Viewer::calling(caller)?;
+        if if_allowed(oversee(caller))?.is_some() {
+            // An auditor is told as much as an administrator. Nothing is changed with this viewer.
+            viewer.subjects.profile = UserProfile::Admin;
+        } else {
             let proof = caller.at::<ReadTree>(&self.path)?;
             let is_owner = proof.subject().workspace().owner == caller.user().0.as_slice();
             caller.service().stat(proof, StatRequest::default(), caller.context()).await?;
@@ -56,7 +60,7 @@ impl Inquiry {
                 return Err(Failure::new(ErrorCode::Forbidden, why));
             }
         }
-        Viewer::asking(caller.view(), caller.who())
+        Ok(viewer)
     }
 
     pub(super) fn about<'a>(&'a self, target: &'a Target) -> Question<'a> {
@@ -73,7 +77,7 @@ impl Inquiry {
         let viewer = self.admit(caller, login != caller.login()).await?;
         let (view, user) = (caller.view(), viewer.user_named(login)?);
         if user.disabled {
-            let reason = if caller.is_admin() { "The account is disabled." } else { HIDDEN };
+            let reason = if viewer.is_admin() { "The account is disabled." } else { HIDDEN };
             return Ok(self.concluded(&user, 0, vec![(reason.to_owned(), true)]));
         }
         let who = SignedIn::named(view, &user.login)?.with_facts(facts);

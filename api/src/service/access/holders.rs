@@ -59,7 +59,7 @@ impl Inquiry {
                     break;
                 }
                 let way = view.workspace(id)?.filter(|way| {
-                    caller.is_admin()
+                    viewer.is_admin()
                         || way.owner == viewer.user.id
                         || open.iter().any(|own| own.id == way.id)
                 });
@@ -81,7 +81,7 @@ impl Inquiry {
                     continue;
                 }
             };
-            let conditions = if caller.is_admin() || line.conditions.is_empty() {
+            let conditions = if viewer.is_admin() || line.conditions.is_empty() {
                 line.conditions
             } else {
                 vec!["a rule that you may not see".to_owned()]

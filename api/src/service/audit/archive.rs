@@ -13,6 +13,7 @@ use skep_raft::workers::WorkerHandle;
 use super::export;
 use super::reader::{AuditCursor, AuditReader};
 use crate::app::{App, Caller};
+use crate::auth::duties::oversee;
 use crate::auth::rights::WriteContent;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -109,8 +110,9 @@ async fn lines(caller: &Caller, stamps: std::ops::Range<u64>) -> Result<AuditRea
         oldest_first: true,
         ..AuditSearch::default()
     };
-    let (proof, context) = (caller.administer()?, caller.context().continued());
-    caller.service().read_audit(proof, search, &AuditCursor::default(), &context).await
+    let _is_administrator = caller.administer()?;
+    let context = caller.context().continued();
+    caller.service().read_audit(oversee(caller)?, search, &AuditCursor::default(), &context).await
 }
 
 fn start_of_day(stamp: u64) -> u64 {

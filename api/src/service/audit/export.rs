@@ -12,7 +12,7 @@ use skep_admission::Limit;
 use skep_convert::text::BOM;
 use skep_metadata::state::audit::event;
 use skep_metadata::wire::meta::v1::{AuditRecord, AuditSearch, NoteRefusal};
-use skep_placement::ids::{GroupId, RecordId};
+use skep_placement::ids::{GroupId, RecordId, Stamp};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::Semaphore;
@@ -20,11 +20,11 @@ use tokio::task::spawn_blocking;
 
 use super::reader::{AuditCursor, AuditReader};
 use super::{names, queue, syntax};
-use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;
+use crate::service::audit::OversightProof;
 
 const HEADER: &str = "Time,MsgId,UserName,Action,NodePath,Outcome,Detail,Rule,Count,TransferSize,\
     RemoteAddress,UserAgent,RequestMethod,RequestURI,Profile,UserUuid,NodeUuid,WsUuid,\
@@ -51,7 +51,7 @@ impl Service {
     /// written before that record.
     pub(crate) async fn export_audit(
         &self,
-        proof: Authorized<Administer, Cluster>,
+        proof: OversightProof,
         query: &str,
         context: &RequestContext,
     ) -> Result<AuditReader, Failure> {
@@ -60,21 +60,46 @@ impl Service {
             let why = "Query: an export needs a period, such as +Ts:>1700000000";
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
-        let line = self.audit_line(&proof, "export-audit", context);
-        let refusals = vec![AuditRecord { subject: query.to_owned(), ..line }];
-        let what = queue::note(NoteRefusal { refusals, is_bulk: false });
-        let noted = self.propose(&proof, GroupId::SYSTEM, what, &context.once()).await?;
+        let noted = note(self, &proof, "export-audit", query.to_owned(), context).await?;
         // Without an end, the export of a busy cluster might never finish.
-        let until = search.until.min(noted.stamp.0 + limits::AUDIT_EXPORT_LEEWAY_MICROS);
+        let until = search.until.min(noted.0 + limits::AUDIT_EXPORT_LEEWAY_MICROS);
         let search = AuditSearch { oldest_first: true, until, ..search };
         self.read_audit(proof, search, &AuditCursor::default(), context).await
     }
 }
 
-/// Streams the lines as CSV. Without the byte order mark, Excel would misread accents.
+/// Writes the audit line of an export, and returns its stamp.
+pub(crate) async fn note(
+    service: &Service,
+    proof: &OversightProof,
+    action: &str,
+    subject: String,
+    context: &RequestContext,
+) -> Result<Stamp, Failure> {
+    let refusals = vec![AuditRecord { subject, ..service.audit_line(proof, action, context) }];
+    let what = queue::note(NoteRefusal { refusals, is_bulk: false });
+    Ok(service.propose(proof, GroupId::SYSTEM, what, &context.once()).await?.stamp)
+}
+
+/// Streams the lines as CSV.
 pub(crate) fn as_csv(reader: AuditReader) -> impl Stream<Item = Result<Bytes, Failure>> + Send {
-    let header = Bytes::from(format!("{BOM}{HEADER}\n"));
-    stream::iter([Ok(header)]).chain(stream::try_unfold(reader, next_csv))
+    stream::iter([Ok(csv_head(HEADER))]).chain(stream::try_unfold(reader, next_csv))
+}
+
+/// Returns the first line of a CSV file. Without the byte order mark, Excel would misread accents.
+pub(crate) fn csv_head(header: &str) -> Bytes {
+    Bytes::from(format!("{BOM}{header}\n"))
+}
+
+/// Writes rows of CSV in which no cell runs as a formula.
+pub(crate) fn csv_rows<const COLUMNS: usize>(
+    rows: impl Iterator<Item = [String; COLUMNS]>,
+) -> Result<Bytes, Failure> {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    for cells in rows {
+        writer.write_record(cells.map(harmless)).map_err(failed)?;
+    }
+    Ok(writer.into_inner().map_err(failed)?.into())
 }
 
 async fn next_csv(mut reader: AuditReader) -> Result<Option<(Bytes, AuditReader)>, Failure> {
@@ -82,11 +107,7 @@ async fn next_csv(mut reader: AuditReader) -> Result<Option<(Bytes, AuditReader)
     if lines.is_empty() {
         return Ok(None);
     }
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    for line in lines {
-        writer.write_record(line.cells.map(harmless)).map_err(failed)?;
-    }
-    Ok(Some((writer.into_inner().map_err(failed)?.into(), reader)))
+    Ok(Some((csv_rows(lines.into_iter().map(|line| line.cells))?, reader)))
 }
 
 /// Builds a workbook. The compressed result is in memory.

@@ -12,7 +12,7 @@ use crate::error_code::Failure;
 
 /// Returns the names of the ids in some texts, by each id as it is written there.
 ///
-/// Public: the texts are from audit lines, which only administrators can read.
+/// Public: the texts are from audit lines, which only administrators and auditors can read.
 pub(crate) fn names_in<'a>(
     view: &SystemView,
     texts: impl IntoIterator<Item = &'a str>,

@@ -10,10 +10,10 @@ use std::str::FromStr;
 use skep_metadata::wire::meta::v1::{AuditLine, AuditRecord, AuditSearch};
 use skep_placement::ids::GroupId;
 
-use super::{LinePosition, names};
-use crate::auth::rights::{Administer, Authorized, Cluster};
+use super::{LinePosition, as_permitted, names};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
+use crate::service::audit::OversightProof;
 use crate::service::{Service, required};
 
 /// The positions at which a search continues. A group without a position is read from the start.
@@ -52,7 +52,7 @@ pub(crate) struct FoundLine {
 /// A search in progress.
 pub(crate) struct AuditReader {
     pub(super) service: Service,
-    proof: Authorized<Administer, Cluster>,
+    proof: OversightProof,
     context: RequestContext,
     search: AuditSearch,
     sources: Vec<GroupLines>,
@@ -74,16 +74,16 @@ impl Service {
     /// Begins a search, or continues it from `cursor`.
     pub(crate) async fn read_audit(
         &self,
-        proof: Authorized<Administer, Cluster>,
+        proof: OversightProof,
         search: AuditSearch,
         cursor: &AuditCursor,
         context: &RequestContext,
     ) -> Result<AuditReader, Failure> {
         let mut reader = AuditReader {
             service: self.clone(),
+            search: as_permitted(&proof, search),
             proof,
             context: context.clone(),
-            search,
             sources: Vec::new(),
             ends: AuditCursor::default(),
             lines_read: 0,

@@ -41,7 +41,7 @@ const OWNER: &str = "skep:owner";
 const CONNECTOR: &str = "skep:connector";
 /// The kind of that connector: `directory` or `provider`.
 const CONNECTOR_KIND: &str = "skep:connector_kind";
-/// Present in the viewer's own record if somebody else has entered its address.
+/// Shown to a user and to their help desk if somebody else has entered the user's address.
 const EMAIL_UNCONFIRMED: &str = "skep:email_unconfirmed";
 const SIGNED_IN: &str = "skep:signed_in";
 /// The time at which the latest session began, in seconds since the Unix epoch.
@@ -56,6 +56,8 @@ pub(crate) fn shown(
     user: &UserRecord,
 ) -> Result<BTreeMap<String, String>, Failure> {
     let sees_all = viewer.is_admin() || viewer.user.id == user.id;
+    let helps = viewer.helps(user)?;
+    let sees_state = sees_all || helps;
     let is_owner = viewer.user.id == user.owner;
     let edits = is_owner || viewer.may(&Visibility::of_user(user), ObjectAction::Write);
     let mut shown = user.attributes.clone();
@@ -67,22 +69,22 @@ pub(crate) fn shown(
     };
     show(true, DISPLAY_NAME, &user.display_name);
     show(sees_all || is_internal(&viewer.user), EMAIL, &user.email);
-    let can_confirm = viewer.user.id == user.id && user.email_unconfirmed && !user.email.is_empty();
-    show(can_confirm, EMAIL_UNCONFIRMED, "true");
+    let is_unconfirmed = user.email_unconfirmed && !user.email.is_empty();
+    show(is_unconfirmed && (viewer.user.id == user.id || helps), EMAIL_UNCONFIRMED, "true");
     show(sees_all || !is_internal(user), PROFILE, profile_name(profile_of(user)));
     // Without the revision, an old form could put the user back into one of the viewer's teams.
-    let needs_revision = edits || !super::roles::shown(viewer, user)?.is_empty();
+    let needs_revision = edits || helps || !super::roles::shown(viewer, user)?.is_empty();
     show(needs_revision, REVISION, &user.changed_at.to_string());
-    show(sees_all || is_owner, SIGNED_IN, &(user.first_sign_in != 0).to_string());
+    show(sees_state || is_owner, SIGNED_IN, &(user.first_sign_in != 0).to_string());
     let last_sign_in = user.last_sign_in / 1_000_000;
-    show(sees_all && last_sign_in != 0, LAST_SIGN_IN, &last_sign_in.to_string());
+    show(sees_state && last_sign_in != 0, LAST_SIGN_IN, &last_sign_in.to_string());
     let locks = [(user.disabled, LOCKED_OUT), (user.must_change_password, CHANGE_PASSWORD)];
     let locks: Vec<&str> = locks.iter().filter(|lock| lock.0).map(|lock| lock.1).collect();
-    show(sees_all && !locks.is_empty(), LOCKS, &serde_json::json!(locks).to_string());
+    show(sees_state && !locks.is_empty(), LOCKS, &serde_json::json!(locks).to_string());
     for (name, quota) in [(QUOTA_BYTES, user.quota_bytes), (QUOTA_ENTRIES, user.quota_entries)] {
-        show(sees_all && quota != 0, name, &quota.to_string());
+        show(sees_state && quota != 0, name, &quota.to_string());
     }
-    if let Some(link) = user.connected.as_ref().filter(|_| sees_all) {
+    if let Some(link) = user.connected.as_ref().filter(|_| sees_state) {
         let connector = Connector::of_user(&viewer.view, user)?;
         let is_directory = connector.is_some_and(|it| it.settings.is_directory());
         show(true, CONNECTOR, &link.connector);
@@ -120,11 +122,12 @@ impl AttributeEdit<'_> {
     /// Returns the changed record. Fails if the viewer may not make one of the changes.
     pub(super) fn apply(&self, sent: &BTreeMap<String, String>) -> Result<UserRecord, Failure> {
         let shown = shown(self.viewer, self.was)?;
+        let helps = self.viewer.helps(self.was)?;
         let mut user = self.was.clone();
         for (name, value) in sent {
             let value = if name == LOCKS && value == "[]" { "" } else { value };
-            // A lock that an administrator confirms must outlast that of the user's owner.
-            user.disabled_with_owner &= !(name == LOCKS && self.viewer.is_admin());
+            // A lock that is confirmed must outlast that of the user's owner.
+            user.disabled_with_owner &= !(name == LOCKS && (self.viewer.is_admin() || helps));
             if shown.get(name).map_or("", String::as_str) == value {
                 continue;
             }
@@ -132,6 +135,14 @@ impl AttributeEdit<'_> {
                 ADDED_BY | SIGNED_IN | LAST_SIGN_IN | CONNECTOR | CONNECTOR_KIND
                 | EMAIL_UNCONFIRMED => {}
                 REVISION => return Err(outdated()),
+                LOCKS | QUOTA_BYTES | QUOTA_ENTRIES if helps && !self.viewer.is_admin() => {
+                    set(&mut user, name, value)?;
+                    if (self.was.disabled && !user.disabled)
+                        || user.must_change_password != self.was.must_change_password
+                    {
+                        return Err(forbidden("Attributes.locks: a help desk can only add logout"));
+                    }
+                }
                 _ => {
                     self.authorize(name)?;
                     set(&mut user, name, value)?;

@@ -10,7 +10,8 @@ use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::state::saved_form::SavedForm;
 use skep_metadata::wire::meta::v1::identity_command::What;
 use skep_metadata::wire::meta::v1::{
-    DeleteRole, PutRole, ResourcePolicy, RoleRecord, SetMembers, SetRoles, UserProfile, UserRecord,
+    DeleteRole, Duty, PutRole, ResourcePolicy, RoleRecord, SetMembers, SetRoles, UserProfile,
+    UserRecord,
 };
 use skep_placement::ids::RecordId;
 
@@ -29,6 +30,7 @@ pub(crate) struct RoleForm {
     pub label: Option<String>,
     pub is_team: Option<bool>,
     pub auto_applies: Option<Vec<UserProfile>>,
+    pub duties: Option<BTreeSet<Duty>>,
     pub force_override: Option<bool>,
     pub policies: Option<Vec<ResourcePolicy>>,
 }
@@ -64,6 +66,10 @@ fn plan(viewer: &Viewer, form: &RoleForm, now_micros: u64) -> Result<Option<What
         != (was.is_team, was.force_override, &was.auto_applies)
     {
         viewer.require_admin("IsTeam, AutoApplies and ForceOverride")?;
+    }
+    if let Some(duties) = &form.duties {
+        role.duties = duties.iter().map(|duty| i32::from(*duty)).collect();
+        require(role.duties == was.duties || viewer.is_admin(), "Duties")?;
     }
     require(role.label == was.label || viewer.is_admin() || edits_team(viewer, &was), "Label")?;
     check_label(&role.label, "Label")?;

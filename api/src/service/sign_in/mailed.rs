@@ -11,6 +11,7 @@ use skep_metadata::wire::meta::v1::{
 };
 
 use super::AccountProof;
+use crate::app::Caller;
 use crate::auth::authenticator::Authenticator;
 use crate::auth::password::Passwords;
 use crate::auth::ticket::Ticket;
@@ -19,9 +20,9 @@ use crate::limits;
 use crate::request::account::run_blocking;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
-use crate::service::Service;
 use crate::service::mail::{Mail, language_for, sender_name, settings_of};
-use crate::service::people::{Viewer, directory};
+use crate::service::people::{Viewer, directory, help_desk};
+use crate::service::{Service, id_bytes};
 
 /// The words of a mail that ends with a ticket's link.
 struct TicketWording {
@@ -45,19 +46,7 @@ impl Service {
         let service = self.clone();
         let name = name.to_owned();
         let users = run_blocking(move || resettable(&service, &view, &name)).await?;
-        let mail = |user: &UserRecord| {
-            let language = language_for(self, [user]);
-            let why = language.fill(
-                "Someone asked to reset the password of your account \"{0}\". If it was not you, \
-                 ignore this mail.",
-                &[&user.login],
-            );
-            let minutes = limits::RESET_LIFETIME.as_secs() / 60;
-            let how = language.fill("This link works once, within {0} minutes:", &[&minutes]);
-            let subject = language.fill("Reset your password for {0}", &[&site_name(self)]);
-            let wording = TicketWording { subject, text: format!("{why}\n\n{how}") };
-            self.ticket_mail(&settings, user, TokenKind::Reset, wording, context)
-        };
+        let mail = |user: &UserRecord| reset_mail(self, &settings, user, context);
         let mut queues: Vec<_> = users.iter().filter_map(mail).collect();
         if queues.is_empty() {
             queues.push(QueueMails::default());
@@ -84,7 +73,12 @@ impl Service {
     ) -> Result<(), Failure> {
         let sender = Viewer::asking(view, proof.who())?;
         let user = sender.user_named(login)?;
-        if !sender.subjects.is_admin() && !sender.looks_after(&user) {
+        let is_responsible = sender.subjects.is_admin() || sender.looks_after(&user);
+        let mut assistance = None;
+        if !is_responsible && sender.is_help_desk {
+            assistance = Some(help_desk::assist(view, proof.who(), &user)?);
+            help_desk::check_confirmed(&user)?;
+        } else if !is_responsible {
             let why = "only administrators and the person who added a user can invite them";
             return Err(Failure::new(ErrorCode::Forbidden, why));
         }
@@ -115,7 +109,11 @@ impl Service {
         if !sender.subjects.is_admin() {
             queue.sender = sender.user.id;
         }
-        self.propose_sign_in(&proof, What::QueueMails(queue), context).await.map(drop)
+        let what = What::QueueMails(queue);
+        match assistance {
+            Some(assistance) => self.propose_sign_in(&assistance, what, context).await.map(drop),
+            None => self.propose_sign_in(&proof, what, context).await.map(drop),
+        }
     }
 
     /// Spends a mailed ticket on a new password. All sessions and tokens of the account end.
@@ -157,6 +155,45 @@ impl Service {
         let mails = vec![self.compose(settings, &mail)?];
         Some(QueueMails { mails, ticket: Some(ticket.issued()), ..QueueMails::default() })
     }
+}
+
+/// Mails a link for choosing a new password, at the wish of an administrator or a help desk.
+pub(crate) async fn send_reset(caller: &Caller, login: &str) -> Result<(), Failure> {
+    let user = help_desk::account_named(caller, login)?;
+    let proof = help_desk::assist(caller.view(), caller.who(), &user)?;
+    help_desk::check_confirmed(&user)?;
+    if user.disabled || user.password_phc.is_empty() {
+        let why = format!("{login} has no password here, or is disabled");
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    let service = caller.service();
+    let queue = reset_mail(service, &settings_of(caller.view())?, &user, caller.context());
+    let mut queue = queue.ok_or_else(|| {
+        Failure::new(ErrorCode::BadRequest, format!("{login} has no valid email address"))
+    })?;
+    if !caller.is_admin() {
+        queue.sender = id_bytes(caller.user().0);
+    }
+    service.propose_sign_in(&proof, What::QueueMails(queue), caller.context()).await.map(drop)
+}
+
+fn reset_mail(
+    service: &Service,
+    settings: &MailSettings,
+    user: &UserRecord,
+    context: &RequestContext,
+) -> Option<QueueMails> {
+    let language = language_for(service, [user]);
+    let why = language.fill(
+        "Someone asked to reset the password of your account \"{0}\". If it was not you, \
+         ignore this mail.",
+        &[&user.login],
+    );
+    let minutes = limits::RESET_LIFETIME.as_secs() / 60;
+    let how = language.fill("This link works once, within {0} minutes:", &[&minutes]);
+    let subject = language.fill("Reset your password for {0}", &[&site_name(service)]);
+    let wording = TicketWording { subject, text: format!("{why}\n\n{how}") };
+    service.ticket_mail(settings, user, TokenKind::Reset, wording, context)
 }
 
 fn site_name(service: &Service) -> String {

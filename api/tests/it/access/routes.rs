@@ -20,6 +20,8 @@ const FOLDER: &str = "personal-files/f";
 /// A request, and the status that each kind of caller must get.
 struct RouteRow {
     statuses: Vec<String>,
+    /// The statuses for the help desk and the auditor, or none if their duties make no difference.
+    on_duty: Vec<String>,
     method: String,
     url: String,
     extra: String,
@@ -28,9 +30,11 @@ struct RouteRow {
 fn rows() -> Vec<RouteRow> {
     let table = include_str!("routes.txt").replace("\n ", " ");
     let row = |line: &str| {
-        let mut words = line.split_whitespace().map(str::to_owned);
+        let mut words = line.split_whitespace().map(str::to_owned).peekable();
+        let is_status = |word: &String| word.parse::<u16>().is_ok();
         RouteRow {
             statuses: words.by_ref().take(8).collect(),
+            on_duty: std::iter::from_fn(|| words.next_if(is_status)).collect(),
             method: words.next().expect("a method"),
             url: words.next().expect("a URL"),
             extra: words.collect::<Vec<_>>().join(" "),
@@ -44,6 +48,9 @@ struct Scene {
     server: Server,
     office: Office,
     callers: [Person; 8],
+    /// A standard user who is no member.
+    colleague: Person,
+    on_duty: [Person; 2],
     values: Vec<(&'static str, String)>,
 }
 
@@ -86,7 +93,23 @@ impl Scene {
         ];
         let callers =
             [anonymous, expired, revoked, locked, guest, bob.clone(), ana.clone(), admin.clone()];
-        Self { server: Server::start(&office.node).await, office, callers, values }
+        let colleague = node.person("cy").await;
+        let on_duty = [
+            node.person_on_duty("desk", "help-desk").await.0,
+            node.person_on_duty("auditor", "auditor").await.0,
+        ];
+        let server = Server::start(&office.node).await;
+        Self { server, office, callers, colleague, on_duty, values }
+    }
+
+    /// Returns the callers of a row in their order, each with the status that it must get.
+    async fn expectations(&self, row: &RouteRow) -> Vec<(&Person, String)> {
+        let mut on_duty = row.on_duty.clone();
+        if on_duty.is_empty() && row.statuses.iter().any(|status| *status != row.statuses[0]) {
+            on_duty = vec![self.send(row, &self.colleague).await.0.to_string(); 2];
+        }
+        let others = self.callers.iter().zip(row.statuses.clone());
+        self.on_duty.iter().zip(on_duty).chain(others).collect()
     }
 
     async fn filled(&self, text: &str, who: &Person) -> String {
@@ -221,9 +244,9 @@ async fn every_caller_gets_the_answer_in_the_table() {
     let folder = TempDir::new().expect("a folder");
     while_indexing(&scene.office.node, folder.path(), async {
         for row in rows() {
-            for (who, expected) in scene.callers.iter().zip(&row.statuses) {
+            for (who, expected) in scene.expectations(&row).await {
                 let (status, text) = scene.send(&row, who).await;
-                if status.to_string() != *expected || text.contains("no such call") {
+                if status.to_string() != expected || text.contains("no such call") {
                     let request = format!("{} {} as {}", row.method, row.url, who.login);
                     faults.push(format!("{request}: {status} instead of {expected}: {text:.200}"));
                 }

@@ -17,11 +17,11 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{GroupId, RecordId};
 
-use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;
+use crate::service::audit::OversightProof;
 use crate::service::audit::reader::{AuditCursor, FoundLine};
 use crate::service::audit::refused_item::concerns;
 
@@ -47,7 +47,7 @@ impl Service {
     /// Tries a checked draft on the lines of `period`, newest first.
     pub(crate) async fn try_policy_group(
         &self,
-        proof: Authorized<Administer, Cluster>,
+        proof: OversightProof,
         draft: &PolicyGroupRecord,
         period: AuditSearch,
         context: &RequestContext,

@@ -100,6 +100,17 @@ impl Gallery {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_public_bucket_is_in_the_report_of_shares() {
+    let Gallery { office, eve } = Gallery::open().await;
+    let filter = json!({"Owner": "eve", "NoPassword": true, "NoEnd": true});
+    let report = office.node.call_as(&eve, "POST", "/a/skep/share/report", filter).await;
+    let row = &report["Shares"][0];
+    let shown = json!([row["Kind"], row["Paths"], row["Ended"]]);
+    assert_eq!(shown, json!(["bucket", ["media/pub/*"], false]));
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn strangers_get_exactly_what_the_policy_names() {
     let gallery = Gallery::open().await;
     let script = "GET /media/pub/a.png 200

@@ -256,6 +256,28 @@ async fn an_ambiguous_group_name_gives_nobody_anything_new() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_group_keeps_its_duty_through_a_sync_and_a_namesake_gets_none() {
+    let roles = json!([{"Group": "checks", "Role": "Audit"}]);
+    let Some(office) = Office::with(json!({"Roles": roles})).await else { return };
+    let Office { node, directory } = &office;
+    directory.add_group("checks", &["bob"]).await;
+    office.sync().await;
+    let role = format!("/a/role/{}", office.role_id("Audit").await);
+    call(node, "PUT", &role, json!({"Duties": ["auditor"]})).await;
+    assert_eq!(node.dav("MKCOL", "/dav/common-files/hr", &[], "").await.status, 201);
+    let folder = call(node, "GET", "/a/tree/stat/common-files/hr", Value::Null).await;
+    office.set_right("Audit", "deny", &text_of(&folder["Node"]["Uuid"])).await;
+    directory.add(&format!("ou=lists,{BASE}"), &[("objectClass", &["organizationalUnit"])]).await;
+    directory.add_group("checks,ou=lists", &["cy"]).await;
+    let report = office.sync().await;
+    assert!(report["Problems"].to_string().contains("cy: an ambiguous group"), "{report}");
+    assert!(office.account("cy").await.roles.is_empty());
+    let token = token_of(node, "bob").await;
+    assert_eq!(node.rest(&token, "POST", "/a/log/audit", &json!({})).await.status, 200);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_old_password_does_not_lock_its_owner_out() {
     let Some(office) = Office::start().await else { return };
     let Office { node, directory } = &office;
