@@ -30,7 +30,7 @@
     onEvent((message) => {
       if (['idm', 'resync'].includes(message['@type'])) refreshWorkspaces().catch(() => {});
     });
-    setTimeout(() => preloadScreens(session.user.admin), PRELOAD_AFTER_MS);
+    setTimeout(() => preloadScreens(session.hasConsole), PRELOAD_AFTER_MS);
   }
 
   const started = start();

@@ -21,8 +21,8 @@ export const screens: Record<string, () => Promise<{ default: Component }>> = {
 };
 
 /** Loads the other screens ahead, because scripts can only come from a node that may fail later. */
-export async function preloadScreens(isAdmin: boolean) {
-  const wanted = Object.keys(screens).filter((name) => isAdmin || name !== 'admin');
+export async function preloadScreens(hasConsole: boolean) {
+  const wanted = Object.keys(screens).filter((name) => hasConsole || name !== 'admin');
   const loads: (() => Promise<unknown>)[] = [
     ...wanted.map((name) => screens[name]),
     () => import('./sharing/LinkDialog.svelte'),

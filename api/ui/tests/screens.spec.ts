@@ -33,6 +33,7 @@ const SCREENS: Record<string, string[]> = {
   '/admin/roles': ['New group', 'New role'],
   '/admin/sign-on': ['New connector'],
   '/admin/policies': ['New rule'],
+  '/admin/shares': [],
   '/admin/audit': ['Export'],
   '/admin/jobs': [],
   '/admin/backups': [],

@@ -17,14 +17,21 @@
   import ClusterSettings from './operations/ClusterSettings.svelte';
   import Jobs from './operations/Jobs.svelte';
   import Services from './operations/Services.svelte';
+  import HelpDesk from './people/HelpDesk.svelte';
   import People from './people/People.svelte';
   import Roles from './people/Roles.svelte';
   import Policies from './policies/Policies.svelte';
+  import Rights from './policies/Rights.svelte';
+  import Shares from './shares/Shares.svelte';
   import Connectors from './sign-in/Connectors.svelte';
   import Datasources from './storage/Datasources.svelte';
   import Versioning from './storage/Versioning.svelte';
   import './admin.css';
 
+  const AUDITED = [
+    { id: 'shares', label: t`All shares`, icon: 'share', View: Shares },
+    { id: 'audit', label: t`Audit log`, icon: 'audit', View: Audit },
+  ];
   const SECTIONS = {
     [t`Cluster`]: [
       { id: 'overview', label: t`Overview`, icon: 'cluster', View: Overview },
@@ -41,7 +48,7 @@
       { id: 'roles', label: t`Groups and roles`, icon: 'tag', View: Roles },
       { id: 'sign-on', label: t`Single sign-on`, icon: 'key', View: Connectors },
       { id: 'policies', label: t`Security policies`, icon: 'shield', View: Policies },
-      { id: 'audit', label: t`Audit log`, icon: 'audit', View: Audit },
+      ...AUDITED,
     ],
     [t`Operations`]: [
       { id: 'jobs', label: t`Jobs`, icon: 'jobs', View: Jobs },
@@ -51,17 +58,25 @@
     ],
   };
 
+  const OF_DUTY = {
+    'help-desk': [{ id: 'people', label: t`People`, icon: 'person', View: HelpDesk }],
+    auditor: [
+      ...AUDITED,
+      { id: 'policies', label: t`Who may do what`, icon: 'shield', View: Rights },
+    ],
+  };
+
   const cluster = session.user.admin ? followCluster() : undefined;
-  const current = $derived(
-    Object.values(SECTIONS)
-      .flat()
-      .find(({ id }) => id === route.parts[1]) ?? Object.values(SECTIONS)[0][0],
+  const sections = $derived(
+    cluster ? SECTIONS : { [t`People and access`]: session.duties.flatMap((it) => OF_DUTY[it]) },
   );
+  const permitted = $derived(Object.values(sections).flat());
+  const current = $derived(permitted.find(({ id }) => id === route.parts[1]) ?? permitted[0]);
   const offline = $derived(cluster?.value?.status.nodes.filter((node) => !node.alive).length);
 </script>
 
 {#snippet side()}
-  {#each Object.entries(SECTIONS) as [title, screens] (title)}
+  {#each Object.entries(sections) as [title, screens] (title)}
     <section>
       <h2>{title}</h2>
       <ul>
@@ -81,7 +96,7 @@
   <div class="quota"><a class="nav" href="/f"><Icon name="left" />{t`Back to my files`}</a></div>
 {/snippet}
 
-{#if cluster}
+{#if current}
   <Shell
     title={current.label}
     crumbs={[{ label: t`Administration`, href: '/admin/overview' }, { label: current.label }]}

@@ -1,6 +1,7 @@
 <!-- A dialog that sends REST calls, and shows the equivalent command. -->
 <script lang="ts">
   import type { ComponentProps } from 'svelte';
+  import { session } from '../core/session.svelte';
   import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
   import TextField from '../ui/TextField.svelte';
@@ -30,5 +31,5 @@
   {#if text}<p>{text}</p>{/if}
   {@render children?.()}
   {#if confirmation}<TextField label={t`Type ${confirmation} to confirm`} bind:value={typed} />{/if}
-  <Command {calls} {command} />
+  {#if session.user.admin}<Command {calls} {command} />{/if}
 </Dialog>

@@ -431,6 +431,7 @@ export interface components {
             AutoApplies: string[];
             CanEdit: boolean;
             CanManage: boolean;
+            Duties?: components["schemas"]["skepDuty"][];
             ForceOverride: boolean;
             GroupRole: boolean;
             IsTeam: boolean;
@@ -446,6 +447,7 @@ export interface components {
             Attributes: {
                 [key: string]: string;
             };
+            CanHelp?: boolean | null;
             FullPath?: string;
             GroupLabel?: string;
             GroupPath: string;
@@ -1140,8 +1142,39 @@ export interface components {
             Name: string;
             Workspaces: string[];
         };
+        skepDuty: "help-desk" | "auditor";
+        skepShareKind: "link" | "cell" | "bucket";
+        skepShareReport: {
+            Cursor?: string | null;
+            Shares: components["schemas"]["skepShareRow"][];
+        };
+        skepShareReportRequest: {
+            Cursor: string;
+            Limit: number;
+            NoEnd: boolean;
+            NoPassword: boolean;
+            Owner: string;
+            ShareType: string;
+            WithExternals: boolean;
+        };
+        skepShareRow: {
+            CreatedAt: number;
+            Ended: boolean;
+            EndsAt: number;
+            ExternalMembers: string[];
+            HasPassword: boolean;
+            Kind: components["schemas"]["skepShareKind"];
+            Label: string;
+            Members: string[];
+            Owner: string;
+            OwnerName: string;
+            Paths: string[];
+            Rights: string[];
+            Uuid: string;
+        };
         skepStart: {
             DisplayName: string;
+            Duties?: components["schemas"]["skepDuty"][];
             IsAdmin: boolean;
             Language: string;
             Languages: string[];

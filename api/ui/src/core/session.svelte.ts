@@ -36,6 +36,8 @@ export const tokenListeners = new Set<() => void>();
 
 class Session {
   user = $state({ id: '', login: '', name: '', admin: false, isExternal: false, quotaBytes: 0 });
+  duties = $state.raw<Schema<'skepDuty'>[]>([]);
+  readonly hasConsole = $derived(this.user.admin || this.duties.length > 0);
   workspaces = $state.raw<Workspace[]>([]);
   organisation = $state({ name: '', logo: '', language: '' });
   links = $state.raw<Schema<'skepOrganisationLink'>[]>([]);

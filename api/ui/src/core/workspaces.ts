@@ -17,6 +17,7 @@ export async function refreshWorkspaces() {
     admin: start.IsAdmin,
     quotaBytes: Number(start.QuotaBytes),
   });
+  session.duties = start.Duties ?? [];
   // A node of an older release sends no organisation.
   session.organisation.name = start.Organisation?.Name ?? '';
   session.organisation.logo = start.Organisation?.Logo ?? '';

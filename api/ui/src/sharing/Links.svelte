@@ -2,7 +2,6 @@
   import { session } from '../core/session.svelte';
   import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
-  import Checkbox from '../ui/Checkbox.svelte';
   import Screen from '../ui/Screen.svelte';
   import Tabs from '../ui/Tabs.svelte';
   import ShareList from './ShareList.svelte';
@@ -12,20 +11,11 @@
     { id: 'CELLS', label: t`Cells` },
   ];
   let kind = $state('LINKS');
-  let ofEveryone = $state(false);
-  const filter = $derived({
-    ShareType: kind,
-    OwnedBySubject: true,
-    Subject: ofEveryone ? '*' : '',
-  });
+  const filter = $derived({ ShareType: kind, OwnedBySubject: true });
 </script>
 
 <Shell title={t`My shares`}>
   <Screen title={t`My shares`}>
-    {#snippet actions()}{#if session.user.admin}<Checkbox
-          label={t`Show everyone’s`}
-          bind:checked={ofEveryone}
-        />{/if}{/snippet}
     {#snippet tabs()}<Tabs label={t`Kinds of shares`} tabs={KINDS} bind:value={kind} />{/snippet}
     {#key filter}<ShareList
         {filter}

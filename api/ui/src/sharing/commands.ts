@@ -59,7 +59,7 @@ export function openShare(share: Cell | Link) {
   else void openLinkDialog({ link: share });
 }
 
-function showVisibility(share: Cell | Link) {
+export function showVisibility(share: Cell | Link) {
   openDialog(VisibilityDialog, {
     name: share.Label,
     of: share,

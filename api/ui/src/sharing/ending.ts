@@ -19,7 +19,7 @@ export const turnOff = (link: Named, onEnded?: () => void) =>
     onEnded,
   );
 
-export const deleteCell = (cell: Cell) =>
+export const deleteCell = (cell: Named) =>
   end(
     cell,
     t`Delete cell`,

@@ -88,7 +88,7 @@
   {@render place('/links', 'link', t`My shares`)}
   {@render place('/contacts', 'contacts', t`Contacts`)}
   {@render place('/bin', 'bin', t`Recycle bin`)}
-  {#if session.user.admin}{@render place('/admin/overview', 'cluster', t`Administration`)}{/if}
+  {#if session.hasConsole}{@render place('/admin/overview', 'cluster', t`Administration`)}{/if}
 </ul>
 <div class="quota">
   {#if connection.origin !== location.origin}

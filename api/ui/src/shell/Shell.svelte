@@ -74,6 +74,9 @@
       [
         { label: t`Settings`, icon: 'settings', run: () => navigate('/me/profile') },
         { label: t`Connect a device`, icon: 'device', run: () => navigate('/me/devices') },
+        ...(session.hasConsole
+          ? [{ label: t`Administration`, icon: 'cluster', run: () => navigate('/admin/overview') }]
+          : []),
         {
           label: isDark ? t`Light theme` : t`Dark theme`,
           icon: 'sun',

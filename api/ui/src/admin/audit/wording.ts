@@ -12,6 +12,7 @@ const ACTIONS: Record<string, string> = {
   'delete-role': t`Delete team or role`,
   'set-members': t`Change team members`,
   'put-user': t`Save account`,
+  'export-shares': t`Export all shares`,
   'put-user-group': t`Save group`,
   'put-connector': t`Save connector`,
   'delete-connector': t`Delete connector`,

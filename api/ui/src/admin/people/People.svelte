@@ -1,14 +1,13 @@
 <script lang="ts">
   import { get } from '../../core/api';
   import { liveResource } from '../../core/changes.svelte';
-  import { debounced } from '../../core/forms';
   import { openDialog } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
   import { navigate } from '../../core/router.svelte';
   import type { Schema } from '../../core/schema';
   import { session } from '../../core/session.svelte';
   import { t } from '../../language/language';
-  import { partyOf, PROFILES, type User, type UserPage } from '../../people/contacts';
+  import { partyOf, PROFILES, type User } from '../../people/contacts';
   import PartyName from '../../people/PartyName.svelte';
   import Icon from '../../ui/Icon.svelte';
   import Loaded from '../../ui/Loaded.svelte';
@@ -21,7 +20,8 @@
   import { listConnectors } from '../sign-in/connectors';
   import { linkEntries } from '../sign-in/linking';
   import State from '../State.svelte';
-  import { DISABLED, lastSignInOf, locksOf } from './accounts';
+  import { DISABLED, findPeople, lastSignInOf, locksOf, PAGE_SIZE } from './accounts';
+  import { canBeMailed, mailing, signingOut } from './assistance';
   import ImportDialog from './ImportDialog.svelte';
   import InviteDialog from './InviteDialog.svelte';
   import LeaverDialog from './LeaverDialog.svelte';
@@ -30,19 +30,11 @@
   import PersonDialog from './PersonDialog.svelte';
   import PersonPanel from './PersonPanel.svelte';
 
-  const PAGE_SIZE = 50;
   let search = $state('');
   let offset = $state(0);
   let chosenId = $state<string>();
 
-  const people = liveResource((signal) => {
-    const pattern = `*${search}*`;
-    const Queries = [
-      { Login: pattern },
-      { AttributeName: 'displayName', AttributeValue: pattern },
-    ].map((filter) => ({ ...filter, NodeType: 'USER' }));
-    return debounced<UserPage>('/a/user', { Queries, Offset: offset, Limit: PAGE_SIZE }, signal);
-  });
+  const people = liveResource((signal) => findPeople(search, offset, signal));
   const connectors = liveResource(listConnectors);
   // The server reads all homes for this, so it does not follow every change of an account.
   const ownerless = resource((signal) =>
@@ -70,15 +62,8 @@
           icon: 'audit',
           run: () => navigate(`/admin/audit?${of}`),
         },
-        isOther &&
-          asking({
-            label: t`Sign out everywhere`,
-            icon: 'key',
-            name,
-            text: t`They can sign in again, and their personal tokens keep working.`,
-            call: ['DELETE', `/a/skep/sessions?${of}`],
-            command: skep('user', 'sign-out', user.Login),
-          }),
+        isOther && canBeMailed(user) && mailing(user, 'reset-password'),
+        isOther && signingOut(user),
         isOther &&
           asking({
             label: t`Reset two-step sign-in`,

@@ -8,12 +8,14 @@
   import TextField from '../../ui/TextField.svelte';
   import { refuseIfChanged } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
+  import DutiesField from './DutiesField.svelte';
 
   let { role, onclose }: { role?: Role; onclose: () => void } = $props();
 
   const id = role?.Uuid ?? randomUuid();
   const formOf = (role?: Role) => ({
     Label: role?.Label ?? '',
+    Duties: role?.Duties ?? [],
     AutoApplies: role?.AutoApplies ?? [],
     ForceOverride: role?.ForceOverride ?? false,
   });
@@ -33,6 +35,7 @@
   {onclose}
 >
   <TextField label={t`Name`} required bind:value={form.Label} />
+  <DutiesField bind:value={form.Duties} />
   <Checkboxes
     label={t`Everyone with these profiles has it`}
     options={PROFILES}

@@ -12,6 +12,7 @@
   import { skep } from '../calls';
   import { asking, editing } from '../menu';
   import { listGroups } from './accounts';
+  import { DUTY_NAMES } from './duties';
   import GroupDialog from './GroupDialog.svelte';
   import RoleDialog from './RoleDialog.svelte';
 
@@ -89,12 +90,14 @@
       {#snippet children(rows)}
         <Table
           label={t`Roles`}
-          columns={[t`Role`, t`Automatic for`, t`Order`]}
+          columns={[t`Role`, t`Duties`, t`Automatic for`, t`Order`]}
           {rows}
           menu={roleMenu}
           empty={t`There are no roles yet.`}
         >
           {#snippet cells(role)}<td class="strong">{role.Label}</td><td>
+              {formatList(role.Duties?.map((duty) => DUTY_NAMES[duty]) ?? []) || '–'}
+            </td><td>
               {formatList(role.AutoApplies.map((profile) => PROFILES[profile] ?? profile)) || '–'}
             </td><td>
               {role.ForceOverride ? t`Overrides personal access` : t`Overrides groups`}

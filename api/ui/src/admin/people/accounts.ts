@@ -1,13 +1,26 @@
 import { query } from '../../core/api';
 import { formatWhen } from '../../core/format';
+import { debounced } from '../../core/forms';
 import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
-import type { User } from '../../people/contacts';
+import type { User, UserPage } from '../../people/contacts';
 
 /** The lock that keeps a person from signing in. */
 export const DISABLED = 'logout';
 
 export const locksOf = (user?: User): string[] => JSON.parse(user?.Attributes.locks || '[]');
+
+export const PAGE_SIZE = 50;
+
+/** Returns a page of the people whose name or login contains the text. */
+export function findPeople(text: string, Offset: number, signal: AbortSignal) {
+  const pattern = `*${text}*`;
+  const Queries = [
+    { Login: pattern },
+    { AttributeName: 'displayName', AttributeValue: pattern },
+  ].map((filter) => ({ ...filter, NodeType: 'USER' }));
+  return debounced<UserPage>('/a/user', { Queries, Offset, Limit: PAGE_SIZE }, signal);
+}
 
 /** Returns the paths of all groups below the root, each after its parent. */
 export async function listGroups(signal: AbortSignal) {
