@@ -45,7 +45,7 @@ test('an auditor filters and exports the shares, and reads the log', async ({ pa
   const folder = await folderWith(ana, { 'a.txt': 'a' });
   await createLink(ana, folder, ['Preview', 'Download']);
   const guest = unique('guest');
-  const { Uuid } = await ana.call('PUT', `/a/user/${guest}`, {});
+  const { Uuid } = (await ana.call('PUT', `/a/user/${guest}`, {})) as { Uuid: string };
   await createCell(ana, [folder], { uuid: Uuid });
   await signIn(page, auditor, '/admin/shares');
   await expect(screensOf(page)).toHaveText(['All shares', 'Audit log', 'Who may do what']);

@@ -75,7 +75,7 @@
         empty={t`Nobody matches “${search}”.`}
         {menu}
       >
-        {#snippet cells(user)}
+        {#snippet cells(user: User)}
           {const connector = $derived(user.Attributes['skep:connector'])}
           {const quota = $derived(Number(user.Attributes['skep:quota_bytes']))}
           <td><span class="line"><PartyName party={partyOf(user)} /></span></td>

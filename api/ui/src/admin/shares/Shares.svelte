@@ -12,7 +12,7 @@
   import Table from '../../ui/Table.svelte';
   import Tabs from '../../ui/Tabs.svelte';
   import State from '../State.svelte';
-  import { actionsOn, exportShares, readPage, type ShareRow } from './report';
+  import { actionsOn, exportShares, readPage, type Page, type ShareRow } from './report';
 
   const NAMES_MAX = 3;
   const TYPES = [
@@ -71,7 +71,7 @@
     <Checkbox label={t`External members`} bind:checked={filter.WithExternals} />
   </div>
   <Loaded resource={page}>
-    {#snippet children({ Shares, Cursor })}
+    {#snippet children({ Shares, Cursor }: Page)}
       {#if !page.error}
         <Table
           label={t`All shares`}
@@ -80,7 +80,7 @@
           empty={t`No share matches.`}
           menu={session.user.admin ? menu : undefined}
         >
-          {#snippet cells(row)}
+          {#snippet cells(row: ShareRow)}
             <td>
               <span class="line">
                 <Icon name={row.Kind === 'cell' ? 'cell' : 'link'} label={KINDS[row.Kind]} />

@@ -11,7 +11,7 @@ import type { Cell, Link } from '../../sharing/shares';
 
 export type ShareRow = Schema<'skepShareRow'>;
 type Filter = Partial<Schema<'skepShareReportRequest'>>;
-type Page = Schema<'skepShareReport'>;
+export type Page = Schema<'skepShareReport'>;
 
 const PATH = '/a/skep/share/report';
 const PAGE_SIZE = 50;
