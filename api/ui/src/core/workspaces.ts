@@ -44,13 +44,14 @@ export async function refreshWorkspaces() {
 function showFace(start: Schema<'skepStart'>, { isFirst }: { isFirst: boolean }) {
   session.links = start.Organisation.Links ?? [];
   session.organisation.language = start.Organisation.Language ?? '';
-  session.language = start.Language;
   session.languages = start.Languages;
   const { style } = document.documentElement;
   for (const name of [...style]) if (name.startsWith('--own-')) style.removeProperty(name);
   for (const [name, value] of Object.entries(start.Shades)) style.setProperty(name, value);
-  // Later, a reload could interrupt an upload or an edit.
-  if (isFirst) setLanguage(session.language, session.organisation.language);
+  // Later, a reload could interrupt an edit, and a slow answer could undo a new choice.
+  if (!isFirst) return;
+  session.language = start.Language;
+  setLanguage(session.language, session.organisation.language);
 }
 
 /** Asks only for a person without personal files, so that colleagues never wait for the answer. */
