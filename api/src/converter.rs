@@ -11,8 +11,10 @@ use skep_convert::Conversion;
 pub mod confinement;
 pub(crate) mod renderer;
 mod rendering;
+pub(crate) mod tiff;
 
 pub use self::rendering::Rendering;
+pub use self::tiff::TiffDrawing;
 
 /// The result to derive from a file.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -23,6 +25,8 @@ pub enum ConverterTask {
     FirstSheet,
     /// A thumbnail that a program of the system draws.
     Render(Rendering),
+    /// The number of a TIFF file's pages, and the thumbnail of one.
+    Tiff(TiffDrawing),
     /// A conversion that needs no program.
     #[serde(untagged)]
     Convert(Conversion),
@@ -30,25 +34,24 @@ pub enum ConverterTask {
 
 impl ConverterTask {
     /// Converts a file. The result is empty if the file is malformed. Calls `seal` once no further
-    /// file has to be opened, and before this process parses anything.
+    /// file has to be opened, and before this process decodes anything.
     ///
     /// # Errors
     /// Fails if a program cannot be started or is killed, or if `seal` fails.
     pub fn run(self, source: Vec<u8>, seal: fn() -> io::Result<()>) -> io::Result<Vec<u8>> {
-        let source = match &self {
-            Self::Render(rendering) => rendering.draw(source)?,
-            Self::FirstSheet | Self::Convert(_) => source,
-        };
-        seal()?;
-        Ok(match self {
+        match self {
             Self::FirstSheet => {
-                skep_convert::workbook::first_sheet(&source).unwrap_or_default().into_bytes()
+                seal()?;
+                Ok(skep_convert::workbook::first_sheet(&source).unwrap_or_default().into_bytes())
             }
             Self::Render(rendering) => {
-                skep_convert::thumbnail_of_upright(&source, rendering.pixels)
+                let drawn = rendering.draw(source)?;
+                seal()?;
+                Ok(skep_convert::thumbnail_of_upright(&drawn, rendering.pixels))
             }
-            Self::Convert(conversion) => conversion.run(source),
-        })
+            Self::Tiff(drawing) => drawing.run(source, seal),
+            Self::Convert(conversion) => seal().map(|()| conversion.run(source)),
+        }
     }
 }
 

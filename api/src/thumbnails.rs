@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use self::converters::Converters;
 use crate::byte_cache::ByteCache;
 use crate::converter::renderer::Renderer;
+use crate::converter::tiff::DrawnPage;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::peer_requests::{LiveNodes, PeerRequest, ThumbnailJob, ThumbnailKey};
 use crate::request::context::RequestContext;
@@ -37,6 +38,8 @@ pub(crate) const PREVIEW_PIXELS: u32 = 2_048;
 pub(crate) struct Thumbnail {
     pub(crate) bytes: Bytes,
     pub(crate) media_type: &'static str,
+    /// The number of a TIFF file's pages, if one of them was asked for.
+    pub(crate) pages: Option<u32>,
 }
 
 /// The node's thumbnails.
@@ -85,6 +88,17 @@ impl Thumbnails {
         pixels: u32,
         context: &RequestContext,
     ) -> Result<Thumbnail, Failure> {
+        self.of_page(file, pixels, None, context).await
+    }
+
+    /// Like [`Self::of`], for a page that is counted from 1. Only TIFF files have a second.
+    pub(crate) async fn of_page(
+        &self,
+        file: OpenFile,
+        pixels: u32,
+        page: Option<u32>,
+        context: &RequestContext,
+    ) -> Result<Thumbnail, Failure> {
         let why = "this file is damaged, too large, or of a kind that the server cannot draw";
         let unsuitable = Failure::new(ErrorCode::BadRequest, why).at(&file.entry.name);
         if file.size() == 0 || is_too_large(&file.entry.name, file.size()) {
@@ -92,7 +106,7 @@ impl Thumbnails {
         }
         let datasource = file.place().datasource().0;
         let job = ThumbnailJob {
-            key: ThumbnailKey { datasource, content: file.version.content, pixels },
+            key: ThumbnailKey { datasource, content: file.version.content, pixels, page },
             source_bytes: file.size().min(limits::THUMBNAIL_SOURCE_BYTES),
             omitted_bytes: file.size().saturating_sub(limits::THUMBNAIL_SOURCE_BYTES),
             requester: crate::request::account::id().0,
@@ -105,9 +119,14 @@ impl Thumbnails {
                     "too many thumbnails are being made; try again",
                 )
             })??;
+        let DrawnPage { pages, picture: bytes } = DrawnPage::of(&bytes);
+        if let Some(last) = pages.filter(|last| *last > 0 && page > pages) {
+            let why = format!("page: the last page of this file is {last}");
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
         let format = image::guess_format(&bytes).ok().ok_or(unsuitable)?;
         file.audit_read(context);
-        Ok(Thumbnail { bytes, media_type: format.to_mime_type() })
+        Ok(Thumbnail { bytes, media_type: format.to_mime_type(), pages })
     }
 
     async fn order(&self, job: &ThumbnailJob) -> Result<Bytes, Failure> {
@@ -116,7 +135,7 @@ impl Thumbnails {
         let hasher = BuildHasherDefault::<DefaultHasher>::new();
         let nodes = others.into_iter().chain([own]);
         let maker = nodes.max_by_key(|node| hasher.hash_one((node.0, job.key))).unwrap_or(own);
-        if maker != own {
+        if maker != own && job.key.page.is_none() {
             let _turn = PeerCall::Thumbnail.turn().await;
             if let Some(made) = port.ask_peer(maker, PeerRequest::Thumbnail(job.clone())).await {
                 return Ok(made);

@@ -3,7 +3,8 @@
 # Debian, and the packages that are its only source. It does nothing if the folder is complete.
 set -eu
 cache=$1
-packages='ca-certificates curl tini ffmpegthumbnailer heif-thumbnailer poppler-utils caddy'
+packages='ca-certificates curl tini ffmpegthumbnailer heif-thumbnailer libtiff-tools
+  poppler-utils caddy'
 [ "$(cat "$cache/complete" 2>/dev/null)" != "$packages" ] || exit 0
 cd "$cache"
 rm -rf --one-file-system complete debian packages storage

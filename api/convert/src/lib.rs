@@ -16,6 +16,8 @@ mod picture;
 pub mod text;
 pub mod workbook;
 
+pub use self::picture::tiff::page::TiffPage;
+
 /// The result to derive from a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]

@@ -19,6 +19,9 @@ pub(crate) const PDF_CONTENT_BYTES_MAX: usize = 32 << 20;
 /// The maximum nesting of the forms on a PDF page.
 pub(crate) const PDF_FORM_DEPTH_MAX: usize = 8;
 
+/// The number of a TIFF file's pictures after which no further page is looked for.
+pub(crate) const TIFF_PICTURES_MAX: usize = 10_000;
+
 /// The size of the largest colour profile that a thumbnail keeps.
 pub(crate) const COLOUR_PROFILE_BYTES_MAX: usize = 64 << 10;
 

@@ -17,7 +17,7 @@ use crate::limits;
 
 #[cfg(test)]
 mod tests;
-mod tiff;
+pub(crate) mod tiff;
 
 /// Fits an image into a square. The result is a PNG if it has transparency, and otherwise a JPEG.
 /// An `orientation` overrides that of the file.

@@ -19,7 +19,9 @@ use std::path::Path;
 use std::process::Command;
 
 use libc::{c_long, c_ulong};
-use rustix::process::{Signal, set_parent_process_death_signal};
+use rustix::process::{
+    Resource, Rlimit, Signal, getrlimit, set_parent_process_death_signal, setrlimit,
+};
 
 use self::allowed_calls::{COMPUTING, LOADING, OLDER_FORMS};
 use self::call_filter::{ARCHITECTURE, CallFilter};
@@ -119,6 +121,9 @@ fn file_rules(program: &Path) -> io::Result<OwnedFd> {
 fn enter(rules: &OwnedFd, filter: &mut CallFilter) -> io::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     stay_on_this_processor();
+    // An output that is a file in memory does not count against the limit on memory.
+    let most = getrlimit(Resource::Data).current.map(|bytes| bytes / 2);
+    let _already_lower = setrlimit(Resource::Fsize, Rlimit { current: most, maximum: most });
     forbid_new_privileges()?;
     let rules = c_long::from(rules.as_raw_fd());
     // SAFETY: the call takes no pointer.

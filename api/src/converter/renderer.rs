@@ -13,7 +13,7 @@ pub(crate) const SIGNATURE_BYTES: usize = 1_024;
 
 /// The programs are looked up once, because a listing asks for each of its files.
 static INSTALLED: LazyLock<Vec<(Renderer, PathBuf)>> = LazyLock::new(|| {
-    let all = [Renderer::Heif, Renderer::Pdf, Renderer::Video];
+    let all = [Renderer::Heif, Renderer::Pdf, Renderer::Tiff, Renderer::Video];
     all.into_iter().filter_map(|renderer| Some((renderer, renderer.find()?))).collect()
 });
 
@@ -23,6 +23,8 @@ static INSTALLED: LazyLock<Vec<(Renderer, PathBuf)>> = LazyLock::new(|| {
 pub(crate) enum Renderer {
     Heif,
     Pdf,
+    /// It gets only the pages that Skep's own decoder refuses.
+    Tiff,
     Video,
 }
 
@@ -75,6 +77,7 @@ impl Renderer {
         match self {
             Self::Heif => "heif-thumbnailer",
             Self::Pdf => "pdftoppm",
+            Self::Tiff => "tiff2rgba",
             Self::Video => "ffmpegthumbnailer",
         }
     }

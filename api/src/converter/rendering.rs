@@ -19,10 +19,10 @@ pub struct Rendering {
 
 #[cfg(target_os = "linux")]
 impl Rendering {
-    /// Returns a PNG image, or nothing if the program fails. It inherits this process's limits
+    /// Returns a picture, or nothing if the program fails. It inherits this process's limits
     /// and standard error. If it is killed, that is an error, because the file may be sound.
     pub(super) fn draw(&self, source: Vec<u8>) -> io::Result<Vec<u8>> {
-        use std::io::Write;
+        use std::io::{Read, Write};
         use std::os::unix::fs::FileExt;
 
         use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
@@ -38,8 +38,18 @@ impl Rendering {
         fcntl_add_seals(&input, SealFlags::WRITE | SealFlags::GROW)?;
         let mut command = super::confinement::command(&self.program)?;
         command.args(self.arguments().split(' ')).stdin(input);
-        let output = command.stderr(std::process::Stdio::inherit()).output()?;
+        // A TIFF file is written with seeks too.
+        let mut written = None;
+        if self.renderer == Renderer::Tiff {
+            let file = std::fs::File::from(memfd_create("picture", MemfdFlags::CLOEXEC)?);
+            command.stdout(file.try_clone()?);
+            written = Some(file);
+        }
+        let mut output = command.stderr(std::process::Stdio::inherit()).output()?;
         if output.status.success() {
+            if let Some(mut file) = written {
+                file.read_to_end(&mut output.stdout)?;
+            }
             return Ok(output.stdout);
         }
         let ending = format!("{} ended with {}", self.program.display(), output.status);
@@ -60,6 +70,7 @@ impl Rendering {
                 format!("-p -s {larger} {INPUT} /proc/self/fd/1")
             }
             Renderer::Pdf => format!("-png -singlefile -cropbox -scale-to {pixels} {INPUT}"),
+            Renderer::Tiff => format!("-c lzw {INPUT} /proc/self/fd/1"),
             Renderer::Video => {
                 let moment = if self.omitted_bytes == 0 { "10%" } else { "0%" };
                 format!("-i {INPUT} -o - -c png -s {pixels} -t {moment}")

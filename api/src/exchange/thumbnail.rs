@@ -11,17 +11,22 @@ use crate::service::content::OpenRequest;
 use crate::service::paths::user_path::UserPath;
 use crate::thumbnails::etag;
 
-/// Answers with a thumbnail whose longer side has at most `pixels`. Naming a version or an instant
-/// needs the right to download it.
+/// The header with the number of a file's pages.
+pub(crate) const PAGE_COUNT: &str = "x-page-count";
+
+/// Answers with a thumbnail whose longer side has at most `pixels`. Naming a version, an instant
+/// or a page after the first needs the right to download it.
 pub(crate) async fn thumbnail_response(
     caller: &Caller,
     path: &UserPath,
     request: OpenRequest,
     pixels: u32,
+    page: Option<u32>,
     headers: &HeaderMap,
 ) -> Result<Response, Failure> {
     let is_past = caller.place(path.clone())?.instant() != 0;
-    let proof = if is_past || request.version.is_some() {
+    let is_later_page = page.is_some_and(|page| page > 1);
+    let proof = if is_past || request.version.is_some() || is_later_page {
         caller.at::<ViewContent>(path)?.into_reading()
     } else {
         caller.at::<PreviewContent>(path)?
@@ -33,6 +38,7 @@ pub(crate) async fn thumbnail_response(
     if headers.get(IF_NONE_MATCH).is_some_and(|known| known == etag.as_str()) {
         return Ok((StatusCode::NOT_MODIFIED, caching).into_response());
     }
-    let made = caller.app().thumbnails().of(file, pixels, caller.context()).await?;
-    Ok((caching, [(CONTENT_TYPE, made.media_type)], made.bytes).into_response())
+    let made = caller.app().thumbnails().of_page(file, pixels, page, caller.context()).await?;
+    let pages = made.pages.map(|pages| [(PAGE_COUNT, pages.to_string())]);
+    Ok((caching, pages, [(CONTENT_TYPE, made.media_type)], made.bytes).into_response())
 }

@@ -52,4 +52,8 @@ pub(crate) struct ThumbnailKey {
     pub(crate) datasource: u64,
     pub(crate) content: u64,
     pub(crate) pixels: u32,
+    /// The page's number, from 1. With it, the result also has the number of pages. Such a job is
+    /// never sent to another node, since an older one would draw the first page.
+    #[serde(skip)]
+    pub(crate) page: Option<u32>,
 }

@@ -1,5 +1,7 @@
 //! `/a/skep/thumbnail`: small versions of images.
 
+use std::num::NonZeroU32;
+
 use axum::extract::{Path, RawQuery, State};
 use http::HeaderMap;
 
@@ -20,10 +22,14 @@ use crate::thumbnails::PREVIEW_PIXELS;
     params(
         ("path" = String, Path, description = "slug/dir/file"),
         ("size" = Option<u32>, Query, description = "the longer side in pixels: 256, 1024 or 2048"),
+        ("page" = Option<u32>, Query, description = "a page of a TIFF file, counted from 1"),
         ("versionId" = Option<String>, Query, description = "an older version of the file")
     ),
     responses(
-        (status = 200, description = "the image", content(("image/jpeg"), ("image/png"))),
+        (
+            status = 200, description = "the image", content(("image/jpeg"), ("image/png")),
+            headers(("X-Page-Count" = u32, description = "for a page of a TIFF file"))
+        ),
         (status = 304, description = "the client's copy is current"),
         (status = 400, body = RestError),
         (status = 404, body = RestError)
@@ -47,8 +53,13 @@ pub(crate) async fn thumbnail(
             return Err(Failure::new(ErrorCode::BadRequest, "size: use 256, 1024 or 2048").into());
         }
     };
+    let page =
+        parameter("page=").map(str::parse::<NonZeroU32>).transpose().map_err(|_malformed| {
+            Failure::new(ErrorCode::BadRequest, "page: use a whole number, starting at 1")
+        })?;
+    let page = page.map(NonZeroU32::get);
     let path = path.parse()?;
     let version = parameter("versionId=").map(version_id).transpose()?;
     let request = OpenRequest { version, ..OpenRequest::default() };
-    Ok(thumbnail_response(&caller, &path, request, pixels, &headers).await?)
+    Ok(thumbnail_response(&caller, &path, request, pixels, page, &headers).await?)
 }

@@ -56,9 +56,15 @@ async fn by_query(
     let caller = caller.admitted_as("GET", &format!("/a/skep/thumbnail/{path}"))?;
     let is_enough = |pixels: &u32| f64::from(*pixels) >= wanted.x.max(wanted.y);
     let pixels = [256, 1_024].into_iter().find(is_enough).unwrap_or(PREVIEW_PIXELS);
-    let made =
-        Box::pin(thumbnail_response(&caller, &path, OpenRequest::default(), pixels, &headers))
-            .await;
+    let made = Box::pin(thumbnail_response(
+        &caller,
+        &path,
+        OpenRequest::default(),
+        pixels,
+        None,
+        &headers,
+    ))
+    .await;
     Ok(made.map_err(|failure| match failure.code {
         // On this answer, apps show the icon of the file's type.
         ErrorCode::BadRequest | ErrorCode::Conflict | ErrorCode::IsAFolder => {

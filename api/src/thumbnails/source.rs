@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use skep_convert::Conversion;
+use skep_convert::{Conversion, TiffPage};
 use skep_metadata::wire::meta::v1::ContentQuery;
 use skep_placement::ids::DatasourceId;
 
 use crate::converter::renderer::{Renderer, SIGNATURE_BYTES};
-use crate::converter::{ConverterTask, Rendering};
+use crate::converter::tiff::DrawnPage;
+use crate::converter::{ConverterTask, Rendering, TiffDrawing};
 use crate::error_code::Failure;
 use crate::ports::ByteStream;
 use crate::ports::peer_requests::ThumbnailJob;
@@ -22,10 +23,17 @@ pub(super) async fn scale(service: &Service, job: &ThumbnailJob) -> Result<Bytes
         start.extend_from_slice(&piece);
     }
     let renderer = Renderer::of_content(&start);
+    let is_tiff = TiffPage::is_tiff(&start);
     let source: ByteStream = Box::pin(stream::iter([Ok(Bytes::from(start))]).chain(rest));
     let pixels = job.key.pixels;
     let omitted_bytes = job.omitted_bytes;
     if omitted_bytes > 0 && renderer != Some(Renderer::Video) {
+        return Ok(Bytes::new());
+    }
+    if is_tiff {
+        return scale_tiff(service, job, source).await;
+    }
+    if job.key.page.is_some_and(|page| page > 1) {
         return Ok(Bytes::new());
     }
     let Some(renderer) = renderer else {
@@ -34,6 +42,24 @@ pub(super) async fn scale(service: &Service, job: &ThumbnailJob) -> Result<Bytes
     let program = renderer.program()?.to_owned();
     let task = ConverterTask::Render(Rendering { renderer, program, pixels, omitted_bytes });
     service.node().run_converter(task, source).await
+}
+
+/// Tries Skep's own decoder first, which needs no program and keeps the colour profile.
+async fn scale_tiff(
+    service: &Service,
+    job: &ThumbnailJob,
+    source: ByteStream,
+) -> Result<Bytes, Failure> {
+    let page = job.key.page.unwrap_or(1);
+    let task = |program| ConverterTask::Tiff(TiffDrawing { page, pixels: job.key.pixels, program });
+    let mut result = service.node().run_converter(task(None), source).await?;
+    let drawn = DrawnPage::of(&result);
+    if drawn.picture.is_empty() && drawn.pages.is_none_or(|pages| page <= pages) {
+        let program = Renderer::Tiff.program()?.to_owned();
+        let source = read(service, job).await?;
+        result = service.node().run_converter(task(Some(program)), source).await?;
+    }
+    Ok(if job.key.page.is_some() { result } else { DrawnPage::of(&result).picture })
 }
 
 /// Reads only both ends of a long video. They hold its first frames and its index.

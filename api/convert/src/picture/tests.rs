@@ -6,7 +6,7 @@ use image::codecs::png::PngEncoder;
 use image::{DynamicImage, GrayImage, ImageDecoder, ImageReader};
 
 use super::tiff::TiffFile;
-use crate::{Conversion, thumbnail_of_upright};
+use crate::{Conversion, TiffPage, thumbnail_of_upright};
 
 /// Faxes of 16 by 8 pixels at 200 by 100 dpi, lowest bit first. The first 4 columns are black.
 const FAXES: [&[u8]; 3] = [
@@ -41,9 +41,22 @@ fn damaged_tags_stay_within_bounds() {
                 assert!(file.reordered().is_none_or(|copy| copy.len() == damaged.len()));
                 let mut sides = file.stretched(u32::MAX, 1, 64).into_iter().flatten();
                 assert!(sides.all(|side| (1..=64).contains(&side)));
+                let mut page = damaged.clone();
+                let pages = TiffPage::isolate(&mut page, 1).pages();
+                assert_eq!(page.len(), if pages == 0 { 0 } else { damaged.len() });
             }
         }
     }
+}
+
+#[test]
+fn a_page_that_links_to_itself_counts_once() {
+    let mut fax = FAXES[0].to_vec();
+    let directory = usize::from(fax[4]);
+    let link = directory + 2 + 12 * usize::from(fax[directory]);
+    fax[link] = fax[4];
+    assert_eq!(TiffPage::isolate(&mut fax, 1).pages(), 1);
+    assert_eq!(fax, FAXES[0]);
 }
 
 #[test]

@@ -1,5 +1,9 @@
 //! Handles the tags of a TIFF file that the decoder ignores. Faxes depend on them.
 
+pub(crate) mod page;
+
+use std::ops::Range;
+
 const COMPRESSION: usize = 259;
 const FILL_ORDER: usize = 266;
 const STRIP_OFFSETS: usize = 273;
@@ -15,17 +19,20 @@ const JPEG: usize = 7;
 /// Resolutions that differ by a greater factor are taken for a mistake.
 const STRETCH_MAX: u128 = 8;
 
-/// A file with the signature of TIFF or BigTIFF. Only its first picture is read.
+/// A file with the signature of TIFF or BigTIFF. Tags are read from one of its directories.
+#[derive(Clone, Copy)]
 pub(super) struct TiffFile<'a> {
     bytes: &'a [u8],
     offset_bytes: usize,
+    /// The position of that directory's offset. At first, it is in the header.
+    link: usize,
 }
 
 impl<'a> TiffFile<'a> {
     pub(super) fn of(bytes: &'a [u8]) -> Option<Self> {
         match bytes.first_chunk::<4>()? {
-            b"II*\0" | b"MM\0*" => Some(Self { bytes, offset_bytes: 4 }),
-            b"II+\0" | b"MM\0+" => Some(Self { bytes, offset_bytes: 8 }),
+            b"II*\0" | b"MM\0*" => Some(Self { bytes, offset_bytes: 4, link: 4 }),
+            b"II+\0" | b"MM\0+" => Some(Self { bytes, offset_bytes: 8, link: 8 }),
             _ => None,
         }
     }
@@ -74,11 +81,7 @@ impl<'a> TiffFile<'a> {
     /// Returns the numbers of a tag. A fraction is two of them.
     fn values(&self, tag: usize) -> Option<Vec<usize>> {
         let word = self.offset_bytes;
-        let count_bytes = if word == 4 { 2 } else { 8 };
-        let directory = self.number(word, word)?;
-        let tags = self.number(directory, count_bytes)?;
-        let entries = (directory + count_bytes..self.bytes.len()).step_by(4 + 2 * word);
-        let entry = entries.take(tags).find(|entry| self.number(*entry, 2) == Some(tag))?;
+        let entry = self.entry(tag)?;
         let (size, parts) = match self.number(entry + 2, 2)? {
             1 => (1, 1),  // BYTE
             3 => (2, 1),  // SHORT
@@ -91,6 +94,22 @@ impl<'a> TiffFile<'a> {
         let field = entry + 4 + word;
         let start = if length <= word { field } else { self.number(field, word)? };
         (start..start.checked_add(length)?).step_by(size).map(|at| self.number(at, size)).collect()
+    }
+
+    /// Returns the position of a tag's entry.
+    fn entry(&self, tag: usize) -> Option<usize> {
+        let mut entries = self.entries()?.step_by(4 + 2 * self.offset_bytes);
+        entries.find(|entry| self.number(*entry, 2) == Some(tag))
+    }
+
+    /// Returns the range of the directory's entries. The link to the next directory follows them.
+    fn entries(&self) -> Option<Range<usize>> {
+        let word = self.offset_bytes;
+        let count_bytes = if word == 4 { 2 } else { 8 };
+        let directory = self.number(self.link, word).filter(|offset| *offset != 0)?;
+        let length = self.number(directory, count_bytes)?.saturating_mul(4 + 2 * word);
+        let start = directory + count_bytes;
+        Some(start..start.saturating_add(length).min(self.bytes.len()))
     }
 
     fn number(&self, at: usize, size: usize) -> Option<usize> {

@@ -98,6 +98,7 @@ pub(super) const LOADING: AllowedCalls = AllowedCalls {
         // Before its third version, Landlock lets a file be truncated unless it is opened to write.
         (libc::SYS_openat, bits(2, libc::O_ACCMODE | libc::O_TRUNC, libc::O_RDONLY)),
         (libc::SYS_openat, bits(2, libc::O_ACCMODE, libc::O_WRONLY)),
+        (libc::SYS_openat, bits(2, libc::O_ACCMODE, libc::O_RDWR)),
         // A new process would get limits of its own, and outlive the converter.
         (libc::SYS_clone, bits(0, libc::CLONE_THREAD, libc::CLONE_THREAD)),
         // Other commands lock files, or have signals sent to any process.
@@ -128,6 +129,7 @@ pub(super) const OLDER_FORMS: AllowedCalls = AllowedCalls {
     only_if: &[
         (libc::SYS_open, bits(1, libc::O_ACCMODE | libc::O_TRUNC, libc::O_RDONLY)),
         (libc::SYS_open, bits(1, libc::O_ACCMODE, libc::O_WRONLY)),
+        (libc::SYS_open, bits(1, libc::O_ACCMODE, libc::O_RDWR)),
     ],
 };
 

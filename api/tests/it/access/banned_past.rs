@@ -38,6 +38,19 @@ async fn a_restore_lifts_no_ban_on_a_path_that_has_been_renamed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_ban_on_downloads_leaves_only_the_first_page_of_a_scan() {
+    let office = Office::with(&["common-files/hr"]).await;
+    let scan = std::fs::read("ui/tests/documents/Scans.tiff").unwrap();
+    office.node.dav("PUT", "/dav/common-files/hr/a.tiff", &[], scan).await;
+    office.rule("download", "NodeMetaPath", "/hr/").await;
+    for (page, status) in [(1, 200), (2, 403)] {
+        let url = format!("/a/skep/thumbnail/common-files/hr/a.tiff?page={page}");
+        assert_eq!(office.node.status_as(&office.bob, "GET", &url, json!(null)).await, status);
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_ban_on_some_downloads_covers_the_thumbnails_of_old_versions() {
     let office = Office::with(&["common-files/hr", "common-files/open"]).await;
     let node = &office.node;

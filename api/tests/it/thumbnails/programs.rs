@@ -50,6 +50,36 @@ async fn each_format_is_drawn_unless_it_is_damaged() {
     node.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_page_of_a_scan_is_drawn() {
+    let node = Node::start().await;
+    node.dav("PUT", "/dav/common-files/a.tiff", &[], sample("Scans.tiff")).await;
+    let page = async |number: &str| {
+        let url = format!("/a/skep/thumbnail/common-files/a.tiff?page={number}");
+        node.dav("GET", &url, &[], "").await
+    };
+    // Each page has a square in one corner. A reduced copy follows the second.
+    let pages = [
+        ("1", "Group 4", (64, 32), 4, [false; 3]),
+        ("2", "JPEG in YCbCr", (80, 32), 4, [true, false, false]),
+        ("3", "Group 3, on its side", (32, 64), 28, [false; 3]),
+        ("4", "a palette", (96, 32), 4, [false, false, true]),
+    ];
+    let count = if can_run("tiff2rgba") { pages.len() } else { 1 };
+    for (number, kind, size, square_x, colour) in pages.into_iter().take(count) {
+        let answer = page(number).await;
+        assert_eq!(answer.header("x-page-count"), "4", "{kind}: {}", answer.text());
+        let picture = image::load_from_memory(&answer.body).unwrap().into_rgb8();
+        assert_eq!(picture.dimensions(), size, "{kind}");
+        let seen = |x, y| picture.get_pixel(x, y).0.map(|level| level > 128);
+        assert_eq!([seen(square_x, 4), seen(square_x, 28)], [colour, [true; 3]], "{kind}");
+    }
+    for number in ["0", "5", "last"] {
+        assert_eq!(page(number).await.status, 400, "{number}");
+    }
+    node.stop().await;
+}
+
 /// Returns a playlist that names the sample video.
 fn playlist() -> Vec<u8> {
     let video = std::fs::canonicalize("ui/tests/documents/Comb.mp4").expect("the sample exists");
@@ -84,6 +114,7 @@ fn a_confined_program_reaches_no_file_and_no_socket() {
     for script in [
         format!("true < {}", file.path().display()),
         format!("true > {}", file.path().display()),
+        format!("true <> {}", file.path().display()),
         format!("true < /dev/tcp/127.0.0.1/{}", listener.local_addr().unwrap().port()),
     ] {
         assert!(succeeds(Command::new(shell), &script), "{script}");

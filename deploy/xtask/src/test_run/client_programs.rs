@@ -38,6 +38,7 @@ const LONG: &[DebianPackage] = &[
     DebianPackage::client("libreoffice-writer-nogui", || on_path("soffice").is_some()),
     DebianPackage::client("ffmpegthumbnailer", || on_path("ffmpegthumbnailer").is_some()),
     DebianPackage::client("heif-thumbnailer", || on_path("heif-thumbnailer").is_some()),
+    DebianPackage::client("libtiff-tools", || on_path("tiff2rgba").is_some()),
     DebianPackage::client("poppler-utils", || on_path("pdftoppm").is_some()),
     DebianPackage::client("valgrind", || on_path("valgrind").is_some()),
     DebianPackage::client("npm", || on_path("npm").is_some()),
