@@ -8,6 +8,7 @@
 //! never looks complete. Its names and versions are those of one instant in each datasource.
 
 mod encoder;
+pub(crate) mod members;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -59,7 +60,8 @@ pub(crate) async fn response(caller: &Caller, paths: &[UserPath]) -> Result<Resp
 pub(crate) struct Archive {
     service: Service,
     context: RequestContext,
-    /// The selected items, each with its name in the archive.
+    /// The selected items, each with its name in the archive. One without a name is left out, so
+    /// that its members are at the top.
     selected: Vec<(DownloadProof, String)>,
     entries: VecDeque<ArchiveEntry>,
     /// The hash of all versions, by which a repeated download is recognised.
@@ -84,16 +86,7 @@ impl Archive {
             let why = format!("path: select 1 to {} items", limits::ARCHIVE_SELECTION);
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
-        let mut archive = Self {
-            service: caller.service().clone(),
-            context: caller.context().clone(),
-            selected: Vec::new(),
-            entries: VecDeque::new(),
-            versions: FileHasher::new(),
-            memory: caller.service().collected_size(),
-        };
-        // Charge the output buffers to the memory budget, which limits the number of open archives.
-        archive.memory.add(limits::COLLECTED_BYTES_FREE)?;
+        let mut archive = Self::empty(caller)?;
         let (mut names, mut tops) = (BTreeSet::new(), Vec::new());
         for path in paths {
             for mut proof in proofs_at(caller, path)? {
@@ -130,6 +123,20 @@ impl Archive {
         }
         archive.check_names_differ()?;
         unrestored::check_all(caller.service())?;
+        Ok(archive)
+    }
+
+    fn empty(caller: &Caller) -> Result<Self, Failure> {
+        let mut archive = Self {
+            service: caller.service().clone(),
+            context: caller.context().clone(),
+            selected: Vec::new(),
+            entries: VecDeque::new(),
+            versions: FileHasher::new(),
+            memory: caller.service().collected_size(),
+        };
+        // Charge the output buffers to the memory budget, which limits the number of open archives.
+        archive.memory.add(limits::COLLECTED_BYTES_FREE)?;
         Ok(archive)
     }
 
@@ -183,7 +190,10 @@ impl Archive {
 
     /// Starts the archive. For a link visitor, it counts as one download.
     pub(crate) async fn into_response(mut self, mode: DownloadMode) -> Result<Response, Failure> {
-        let name = if let [(_, name)] = self.selected.as_slice() { name.as_str() } else { "files" };
+        let name = match self.selected.as_slice() {
+            [(_, name)] if !name.is_empty() => name.as_str(),
+            _ => "files",
+        };
         let headers = [
             (CONTENT_TYPE, "application/zip".to_owned()),
             (CACHE_CONTROL, "no-store".to_owned()),
@@ -296,7 +306,8 @@ impl ZipStream {
 /// Joins names. Backslashes and colons are replaced by their full-width forms. Windows treats them
 /// as path syntax, so a name could otherwise escape the folder into which the archive is unpacked.
 fn name_in_archive(top: &str, below: &[String]) -> String {
-    let names: Vec<&str> = [top].into_iter().chain(below.iter().map(String::as_str)).collect();
+    let top = Some(top).filter(|top| !top.is_empty());
+    let names: Vec<&str> = top.into_iter().chain(below.iter().map(String::as_str)).collect();
     let safe = |character| match character {
         '\\' => WIDE_BACKSLASH,
         ':' => WIDE_COLON,

@@ -10,6 +10,10 @@ pub const RECENT_CHANGES_BYTES: usize = 1 << 20;
 pub const RECENT_CHANGES_ROOTS: usize = 16;
 /// The maximum number of entries that one request walks, to add up sizes or to search the past.
 pub const WALKED_ENTRIES_MAX: usize = 200_000;
+/// The maximum number of a folder's members that a form selects for an archive.
+pub(crate) const POSTED_SELECTION_NAMES: usize = 100_000;
+/// The maximum size of that form.
+pub(crate) const POSTED_SELECTION_BYTES: usize = 16 << 20;
 /// The maximum number of extensions whose sizes are added up separately.
 pub const USAGE_EXTENSIONS_MAX: usize = 1_000;
 /// The maximum number of activities in a page. The count of unread activities is also capped at

@@ -72,6 +72,7 @@ fn equivalent(request: &Request) -> (&str, Cow<'_, str>) {
             let target = destination_of(request.headers()).map_or("", |address| address.below);
             ("PUT", format!("/dav{target}").into())
         }
+        (_, "/a/skep/content/selection") => ("GET", "/a/skep/content".into()),
         (_, "/index.php/login/v2") => (method, "/login".into()),
         (_, "/index.php/login/v2/poll") => (method, "/a/auth/token/personal".into()),
         (_, "/index.php/apps/oauth2/authorize") => (method, "/oidc/oauth2/auth".into()),

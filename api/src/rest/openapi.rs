@@ -132,6 +132,7 @@ mod examples;
         rest::page::merge::merge_version,
         rest::page::signed::sign,
         rest::page::signed::content,
+        rest::page::selection::download,
         rest::page::text::read,
         rest::page::text::encode,
         rest::page::downloads::get_file,

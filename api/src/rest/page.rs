@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use skep_metadata::state::people::is_internal;
 use utoipa::ToSchema;
 
 use super::people::duty_name::DutyName;
@@ -12,6 +13,7 @@ use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::language::Language;
 use crate::service::organisation::accent;
 use crate::service::people::attributes::language_of;
+use crate::service::sharing::may_create_cells;
 
 pub(crate) mod bins;
 pub(crate) mod buckets;
@@ -20,6 +22,7 @@ pub(crate) mod item_path;
 pub(crate) mod listing;
 pub(crate) mod merge;
 pub(crate) mod organisation;
+pub(crate) mod selection;
 pub(crate) mod signed;
 pub(crate) mod text;
 pub(crate) mod uploads;
@@ -38,6 +41,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/recent/{*path}", get(listing::recent))
         .route("/skep/usage/{*path}", get(listing::usage))
         .route("/skep/content", get(signed::content).post(signed::sign))
+        .route("/skep/content/selection", post(selection::download))
         .route("/skep/merge/check", post(merge::check_merge))
         .route("/skep/merge/version", post(merge::merge_version))
         .route("/skep/text", post(text::read))
@@ -65,6 +69,9 @@ pub(crate) struct StartResponse {
     /// The duties that the caller has through roles.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     duties: Vec<DutyName>,
+    /// True for a guest, who shares nothing.
+    is_external: bool,
+    may_create_cells: bool,
     /// The limit for each personal folder, in bytes. 0 means unlimited.
     quota_bytes: String,
     workspaces: Vec<WorkspaceSummary>,
@@ -127,6 +134,8 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
     Ok(answer(StartResponse {
         uuid: caller.user().to_string(),
         login: caller.login().to_owned(),
+        is_external: user.as_ref().is_some_and(|user| !is_internal(user)),
+        may_create_cells: may_create_cells(&caller)?,
         display_name: user.map(|user| user.display_name).unwrap_or_default(),
         is_admin: caller.is_admin(),
         duties: DutyName::of_all(duties::held(caller.view(), caller.who())?),

@@ -44,7 +44,7 @@ use super::revision::check_save;
 use super::{Service, id_bytes};
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
-use crate::auth::rights::{Administer, Authorized, ChangeAccount, Cluster, Subject};
+use crate::auth::rights::{Administer, Authorized, ChangeAccount, Cluster, Subject, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
@@ -353,6 +353,11 @@ impl Subject for ShareAccess {
 
 fn authorize(caller: &Caller, operation: ShareOperation) -> Result<ShareProof, Failure> {
     caller.authorize(ShareAccess { user: caller.user(), operation })
+}
+
+/// Returns true if the caller may create a cell, and add items to one.
+pub(crate) fn may_create_cells(caller: &Caller) -> Result<bool, Failure> {
+    Ok(if_allowed(authorize(caller, ShareOperation::Create(WorkspaceScope::Room)))?.is_some())
 }
 
 /// Returns the caller as a reader of cards. Scoped tokens and link visitors are refused.

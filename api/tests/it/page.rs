@@ -85,6 +85,23 @@ async fn a_signed_path_cannot_be_changed_and_ends_with_its_session() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_start_says_who_may_create_cells() {
+    let node = Node::start().await;
+    let admin = node.admin().await;
+    let ana = node.person("ana").await;
+    let guest = node.external(&ana, "guest").await;
+    for (who, no_cells, is_external, may_create) in
+        [(&ana, false, false, true), (&guest, false, true, false), (&ana, true, false, false)]
+    {
+        node.call_as(&admin, "PUT", "/a/skep/share/rules", json!({"NoCells": no_cells})).await;
+        let start = node.call_as(who, "GET", "/a/skep/start", Value::Null).await;
+        assert_eq!(start["IsExternal"], is_external);
+        assert_eq!(start["MayCreateCells"], may_create);
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_the_nodes_of_the_cluster_may_call_across_origins() {
     let node = Node::start().await;
     let own = "http://127.0.0.1:1";

@@ -11,7 +11,7 @@ use http::Method;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::app::Caller;
+use crate::app::{App, Caller};
 use crate::auth::credentials::Credentials;
 use crate::auth::rights::ReadContent;
 use crate::error_code::{ErrorCode, Failure};
@@ -21,6 +21,7 @@ use crate::exchange::range::{parse_range, prefetch_range};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::limits;
+use crate::request::context::RequestContext;
 use crate::service::content::{OpenFile, OpenRequest};
 use crate::service::paths::user_path::UserPath;
 
@@ -39,6 +40,8 @@ pub(crate) struct SignContentRequest {
     download: bool,
     /// The names of the members to send as a zip archive. An empty list means the whole folder.
     archive: Option<Vec<String>>,
+    /// Asks for a `Ticket` with which a form can post any names in the folder `Path`.
+    selection: bool,
 }
 
 /// A signed path.
@@ -48,6 +51,9 @@ pub(crate) struct SignContentRequest {
 pub(crate) struct SignedPath {
     /// The path and query, valid on every node.
     url: String,
+    /// The first field of the form that is posted to `Url`, if `Selection` was set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket: Option<String>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -77,7 +83,8 @@ pub(crate) async fn sign(request: RestRequest) -> RestResult {
         return Err(Failure::new(ErrorCode::BadRequest, "signing needs a Bearer token").into());
     };
     // Refuse now, because a browser does not show why an image or a download failed.
-    if wanted.archive.is_none() {
+    let is_selection = wanted.selection;
+    if wanted.archive.is_none() && !is_selection {
         open(&caller, &wanted, (0, 1)).await?;
     } else {
         let _may_download = caller.at::<ReadContent>(&wanted.path.parse()?)?;
@@ -89,10 +96,13 @@ pub(crate) async fn sign(request: RestRequest) -> RestResult {
     let ticket = URL_SAFE_NO_PAD.encode(caller.service().seal(PURPOSE, &ticket));
     let url = format!("/a/skep/content?ticket={ticket}");
     if url.len() > limits::SIGNED_PATH_BYTES {
-        let why = "these are too many names for one download; choose fewer, or the whole folder";
-        return Err(Failure::new(ErrorCode::TooLarge, why).into());
+        return Err(too_many().into());
     }
-    Ok(answer(SignedPath { url }))
+    Ok(answer(if is_selection {
+        SignedPath { url: "/a/skep/content/selection".to_owned(), ticket: Some(ticket) }
+    } else {
+        SignedPath { url, ticket: None }
+    }))
 }
 
 /// Sends the content behind a signed path. It supports ranges and needs no header.
@@ -113,17 +123,7 @@ pub(crate) async fn content(
     Query(query): Query<ContentTicketQuery>,
     request: RestRequest,
 ) -> RestResult {
-    let service = request.app.service();
-    let expired = || Failure::new(ErrorCode::Unauthorized, "this address is wrong or has expired");
-    let ContentTicket { token, wanted, .. } = URL_SAFE_NO_PAD
-        .decode(&query.ticket)
-        .ok()
-        .and_then(|sealed| service.unseal(PURPOSE, &sealed))
-        .and_then(|ticket| serde_json::from_slice::<ContentTicket>(&ticket).ok())
-        .filter(|ticket| seconds(service.now_micros()) < ticket.expires_at_seconds)
-        .ok_or_else(expired)?;
-    let credentials = Credentials::bearer(&token).ok_or_else(expired)?;
-    let caller = request.app.caller_by(&credentials, &request.context).await?;
+    let (caller, wanted) = redeem(&request.app, &request.context, &query.ticket).await?;
     if let Some(names) = &wanted.archive {
         let folder: UserPath = wanted.path.parse()?;
         let members = names.iter().map(|name| folder.child(name)).collect::<Result<Vec<_>, _>>()?;
@@ -135,6 +135,47 @@ pub(crate) async fn content(
     let disposition =
         if wanted.download { Disposition::Attachment } else { Disposition::InlineIfSafe };
     Ok(file_response(Box::new(file), &request.headers, mode, disposition, caller.context()).await?)
+}
+
+/// Returns the holder of a ticket for a selection, and the folder that it was signed for.
+pub(super) async fn redeem_for_selection(
+    app: &App,
+    context: &RequestContext,
+    ticket: &str,
+) -> Result<(Caller, UserPath), Failure> {
+    let (caller, wanted) = redeem(app, context, ticket).await?;
+    // The ticket of an address can be in a browser's history, and must give no other names.
+    if !wanted.selection {
+        return Err(expired());
+    }
+    Ok((caller, wanted.path.parse()?))
+}
+
+async fn redeem(
+    app: &App,
+    context: &RequestContext,
+    ticket: &str,
+) -> Result<(Caller, SignContentRequest), Failure> {
+    let service = app.service();
+    let ContentTicket { token, wanted, .. } = URL_SAFE_NO_PAD
+        .decode(ticket)
+        .ok()
+        .and_then(|sealed| service.unseal(PURPOSE, &sealed))
+        .and_then(|ticket| serde_json::from_slice::<ContentTicket>(&ticket).ok())
+        .filter(|ticket| seconds(service.now_micros()) < ticket.expires_at_seconds)
+        .ok_or_else(expired)?;
+    let credentials = Credentials::bearer(&token).ok_or_else(expired)?;
+    let caller = app.caller_by(&credentials, context).await?;
+    Ok((caller, wanted))
+}
+
+pub(super) fn too_many() -> Failure {
+    let why = "these are too many names for one download; choose fewer, or the whole folder";
+    Failure::new(ErrorCode::TooLarge, why)
+}
+
+fn expired() -> Failure {
+    Failure::new(ErrorCode::Unauthorized, "this address is wrong or has expired")
 }
 
 async fn open(

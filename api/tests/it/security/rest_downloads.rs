@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{Office, always, deny, when};
+use super::{OFFICE, Office, always, deny, when};
 use crate::people_fixtures::{Person, column, text_of};
 use crate::shares::{TestShare, link_request};
 use crate::shortcuts::now;
@@ -73,6 +73,28 @@ async fn policies_apply_and_only_a_download_is_audited() {
     }
     office.expect(&office.admin, &[(GET, 200)]).await;
     assert_eq!(column(&office.logs("+MsgId:21").await, "/UserName"), ["admin"]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_posted_selection_is_judged_like_a_signed_path() {
+    let office = with_file().await;
+    let wanted = json!({"Path": "common-files/d", "Selection": true});
+    let signed = office.node.call_as(&office.bob, "POST", "/a/skep/content", wanted).await;
+    let line = format!("POST {}", text_of(&signed["Url"]));
+    let form = format!("ticket={}&names=a.html", text_of(&signed["Ticket"]));
+    let pages = when("NodeMetaExtension", "StringEqual", json!({"equals": "html"}));
+    for (resource, action, condition, status) in [
+        ("rest:/skep/archive", "GET", always(), 200),
+        ("rest:/skep/content", "GET", always(), 403),
+        ("acl", "download", pages.clone(), 403),
+        ("acl", "read", pages, 404),
+    ] {
+        office.store(&deny("user:bob", resource, action, condition)).await;
+        let answer = office.send(OFFICE, &office.admin, &line, &form).await;
+        assert_eq!(answer.status, status, "{resource} {action}");
+    }
+    assert_eq!(column(&office.logs("+MsgId:21").await, "/UserName"), ["bob"]);
     office.node.stop().await;
 }
 

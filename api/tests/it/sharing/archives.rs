@@ -11,6 +11,7 @@ use zip::ZipArchive;
 
 use super::{Office, PLAN, PLANS};
 use crate::harness::TestResponse;
+use crate::people_fixtures::text_of;
 
 /// Asserts that an archive has exactly these entries. Reading them verifies their checksums.
 fn assert_entries(answer: &TestResponse, expected: &[(&str, &str)]) {
@@ -42,6 +43,34 @@ async fn an_archive_has_the_selection_under_safe_names() {
     assert_entries(&office.send(&office.ana, "GET", &path).await, &expected);
     assert_eq!(office.send(&office.bob, "GET", &path).await.status, 404);
     assert_eq!(office.send(&office.ana, "GET", "/a/skep/archive").await.status, 400);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_form_selects_more_names_than_fit_into_an_address() {
+    let office = Office::open().await;
+    let names: Vec<String> = (0..60).map(|n| format!("{n} +&=%ü{}", "x".repeat(200))).collect();
+    let file = |name| json!({"Path": format!("{PLANS}/{name}"), "Type": "LEAF"});
+    let files: Vec<_> = names.iter().map(file).collect();
+    office.call("POST", "/a/tree/create", json!({"Nodes": files})).await;
+    office.write("personal-files/plans/old/a:b", "below").await;
+    let signed = office.call("POST", "/a/skep/content", json!({"Path": PLANS, "Selection": true}));
+    let ticket = text_of(&signed.await["Ticket"]);
+    let post = async |ticket: &str, names: &str| {
+        let names: String = form_urlencoded::byte_serialize(names.as_bytes()).collect();
+        let form = format!("ticket={ticket}&names={names}");
+        office.node.visit("POST", "/a/skep/content/selection", &[], &form).await
+    };
+    let mut expected: Vec<_> = names.iter().map(|name| (name.as_str(), "")).collect();
+    expected.extend([("old/", ""), ("old/a\u{ff1a}b", "below")]);
+    assert_entries(&post(&ticket, &format!("old/{}/old", names.join("/"))).await, &expected);
+    let too_many = "a/".repeat(100_001);
+    for (names, status) in [("", 400), ("old/..", 400), ("old/gone", 404), (&too_many, 413)] {
+        assert_eq!(post(&ticket, names).await.status, status, "{names:.20}");
+    }
+    let one = json!({"Path": PLANS, "Archive": ["old"]});
+    let address = text_of(&office.call("POST", "/a/skep/content", one).await["Url"]);
+    assert_eq!(post(address.split_once('=').unwrap().1, "plan.txt").await.status, 401);
     office.close().await;
 }
 
