@@ -38,6 +38,14 @@ function zipWith(stored: string, unicodeName = 'plain') {
 const namesIn = (zip: Buffer) =>
   zipMembers(new Uint8Array(zip).buffer, zip.length)?.map(({ name }) => name) ?? [];
 
+withoutCluster('Arabic and Hebrew names are guessed for their readers', () => {
+  for (const [language, text, hex] of [
+    ['ar', 'تقرير المبيعات.doc', 'a2e7a9efa9209fe9eaa0efe39fa22e646f63'],
+    ['he', 'דוח שנתי.doc', '8385872099909a892e646f63'],
+  ])
+    expect(decodeNames([Buffer.from(hex, 'hex')], '', [language]).names).toEqual([text]);
+});
+
 withoutCluster('the code page of names is guessed, whatever the language of the browser', () => {
   for (const [encoding, text, hex] of SAMPLES) {
     const stored = Buffer.from(hex, 'hex').toString('latin1').split(',').map(latin1);

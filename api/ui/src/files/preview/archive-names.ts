@@ -42,6 +42,8 @@ const CODE_PAGES: CodePage[] = [
   { name: 'windows-1251', usual: CYRILLIC },
   { name: 'windows-874', languages: /^th\b/,
     usual: 'กขคงจชซญฐณดตถทธนบปผพฟภมยรลวศษสหอะัาำิีึืุูเแโใไ็่้์' },
+  { name: 'IBM720', languages: /^(ar|fa|ur)\b/, usual: 'ءآأؤإئابةتثجحخدذرزسشصضطظعغفقكلمنهوىي' },
+  { name: 'IBM862', languages: /^he\b/, usual: 'אבגדהוזחטיךכלםמןנסעףפץצקרשת' },
 ];
 
 /** Each match is a sign of a wrong code page. */
@@ -57,7 +59,12 @@ const ODDITIES = [
 ];
 
 /** The encodings among which a person can choose. */
-export const NAME_ENCODINGS = ['UTF-8', ...CODE_PAGES.map(({ name }) => name), 'EUC-JP'].sort();
+export const NAME_ENCODINGS = [
+  'UTF-8',
+  ...CODE_PAGES.map(({ name }) => name),
+  'EUC-JP',
+  'windows-1258',
+].sort();
 
 /**
  * Decodes all names of one archive, in the `chosen` encoding or else in a guessed one. The returned
