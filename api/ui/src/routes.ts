@@ -31,6 +31,7 @@ export async function preloadScreens(hasConsole: boolean) {
     () => import('./upload/extract/ExtractDialog.svelte'),
     () => import('./sharing/AddToCellDialog.svelte'),
     () => import('./undo/Undo.svelte'),
+    () => import('./files/selection-download'),
     () => import('./files/preview/readers'),
     () => import('./files/preview/Archive.svelte'),
     () => import('./files/preview/markup'),

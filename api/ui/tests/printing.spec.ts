@@ -6,6 +6,7 @@ import JSZip from 'jszip';
 import { openFolder, preview, samples } from './support/documents';
 import { button } from './support/files';
 import { expect, test } from './support/fixture';
+import { inspect } from './support/inspect';
 import { createLink } from './support/shares';
 
 /** Builds a PDF with one page for each size. */
@@ -62,6 +63,25 @@ test('a PDF prints one sheet for each page @long', async ({ page, admin }) => {
   expect(await sheetsOf(page, 'a')).toEqual(['', '', '', '']);
   await page.keyboard.press('Escape');
   await expect(page.locator('.printout')).toHaveCount(0);
+});
+
+test('a scan shows and prints each of its pages @long', async ({ page, admin }) => {
+  const folder = await openFolder(page, admin, samples('Scans.tiff'));
+  const second = await admin.send('GET', `/a/skep/thumbnail/${folder}/Scans.tiff?page=2`);
+  test.skip(second.status === 409, 'SKIPPED: tiff2rgba or Landlock is missing');
+  await preview(page, 'Scans.tiff');
+  const picture = page.getByAltText('Scans.tiff');
+  await expect(picture).toHaveJSProperty('naturalWidth', 64);
+  await button(page, 'Next page').click();
+  await expect(picture).toHaveJSProperty('naturalWidth', 80);
+  await page.keyboard.press('PageDown');
+  await expect(picture).toHaveJSProperty('naturalWidth', 32);
+  await page.getByLabel('Page', { exact: true }).fill('9');
+  await page.keyboard.press('Enter');
+  await expect(picture).toHaveJSProperty('naturalWidth', 96);
+  await inspect(page, 'scan');
+  await printBy(page, () => button(page, 'Print').click());
+  expect(await sheetsOf(page, 'scan')).toEqual(['', '', '', '']);
 });
 
 test('every other reader prints all of its document @long', async ({ page, admin }) => {

@@ -1176,9 +1176,11 @@ export interface components {
             DisplayName: string;
             Duties?: components["schemas"]["skepDuty"][];
             IsAdmin: boolean;
+            IsExternal: boolean;
             Language: string;
             Languages: string[];
             Login: string;
+            MayCreateCells: boolean;
             Nodes: string[];
             Organisation: components["schemas"]["skepOrganisation"];
             QuotaBytes: string;

@@ -35,7 +35,15 @@ let timer: number;
 export const tokenListeners = new Set<() => void>();
 
 class Session {
-  user = $state({ id: '', login: '', name: '', admin: false, isExternal: false, quotaBytes: 0 });
+  user = $state({
+    id: '',
+    login: '',
+    name: '',
+    admin: false,
+    isExternal: false,
+    mayCreateCells: false,
+    quotaBytes: 0,
+  });
   duties = $state.raw<Schema<'skepDuty'>[]>([]);
   readonly hasConsole = $derived(this.user.admin || this.duties.length > 0);
   workspaces = $state.raw<Workspace[]>([]);

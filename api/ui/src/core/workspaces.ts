@@ -1,5 +1,4 @@
 import { setLanguage } from '../language/language';
-import { userPath } from '../people/contacts';
 import { get } from './api';
 import { setNodes } from './nodes.svelte';
 import type { Schema } from './schema';
@@ -15,6 +14,8 @@ export async function refreshWorkspaces() {
     login: start.Login,
     name: start.DisplayName || start.Login,
     admin: start.IsAdmin,
+    isExternal: start.IsExternal ?? false,
+    mayCreateCells: start.MayCreateCells ?? true,
     quotaBytes: Number(start.QuotaBytes),
   });
   session.duties = start.Duties ?? [];
@@ -37,7 +38,6 @@ export async function refreshWorkspaces() {
   // An unchanged workspace keeps its identity, so that screens that depend on it do not reload.
   const known = new Map(session.workspaces.map((old) => [JSON.stringify(old), old]));
   session.workspaces = workspaces.map((fresh) => known.get(JSON.stringify(fresh)) ?? fresh);
-  session.user.isExternal = await isExternal(start);
 }
 
 /** Applies the links, the colour and the languages. A node of an older release sends none. */
@@ -52,13 +52,4 @@ function showFace(start: Schema<'skepStart'>, { isFirst }: { isFirst: boolean })
   if (!isFirst) return;
   session.language = start.Language;
   setLanguage(session.language, session.organisation.language);
-}
-
-/** Asks only for a person without personal files, so that colleagues never wait for the answer. */
-async function isExternal({ Login, IsAdmin, Workspaces }: Schema<'skepStart'>) {
-  if (IsAdmin || Workspaces.some(({ IsPersonal }) => IsPersonal)) return false;
-  return get<Schema<'idmUser'>>(userPath(Login)).then(
-    ({ Attributes }) => Attributes.profile === 'shared',
-    () => session.user.isExternal,
-  );
 }

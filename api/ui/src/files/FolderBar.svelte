@@ -3,7 +3,7 @@
   import { plural } from '../core/format';
   import { isTyping, openMenu, report } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
-  import { workspaceOf } from '../core/session.svelte';
+  import { session, workspaceOf } from '../core/session.svelte';
   import { t } from '../language/language';
   import { askToAdd } from '../sharing/adding';
   import Icon from '../ui/Icon.svelte';
@@ -101,7 +101,7 @@
       <Icon name="upload" /><span class="roomy">{t`Upload a new version`}</span>
     </button>
   {/if}
-  {#if cell?.isMine && path === cell.slug}
+  {#if cell?.isMine && path === cell.slug && session.user.mayCreateCells}
     <button
       class="btn"
       aria-label={t`Add files`}

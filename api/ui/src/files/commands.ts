@@ -16,6 +16,7 @@ import MoveDialog from './dialogs/MoveDialog.svelte';
 import NameDialog from './dialogs/NameDialog.svelte';
 import { edit, isEditable } from './editor/commands';
 import {
+  canPutInCell,
   canShare,
   deletedFrom,
   describe,
@@ -97,14 +98,17 @@ function lookCommands(items: Item[], { listing, open }: CommandContext): Command
       short: t`Download`,
       icon: 'download',
       when: isOne || listing,
-      run: () => download(isEverything ? [listing.folder] : items),
+      run: async () =>
+        isEverything || isOne
+          ? download(isEverything ? [listing.folder] : items)
+          : (await import('./selection-download')).downloadSelection(items),
     },
   ];
 }
 
 function shareCommands(items: Item[]): Command[] {
   const [item, isOne] = [items[0], items.length === 1];
-  const areShareable = items.every(canShare);
+  const areShareable = items.every(canPutInCell);
   return [
     {
       label: t`Share…`,
@@ -117,7 +121,7 @@ function shareCommands(items: Item[]): Command[] {
     {
       label: t`Public link…`,
       icon: 'globe',
-      when: areShareable && isOne,
+      when: isOne && canShare(item),
       run: () => openLinkDialog({ item }),
     },
     {

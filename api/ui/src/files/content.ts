@@ -49,20 +49,30 @@ export async function readBytes(item: Item, bytesMax: number, signal: AbortSigna
 export const readStream = async (item: Item, signal: AbortSignal) =>
   (await fetchBytes(item, { signal })).body!;
 
-export async function readThumbnail(item: Item, pixels: number, signal: AbortSignal) {
-  if (sharedFile) return (await fetchShared(item, { as: 'picture' }, { signal })).blob();
+function fetchThumbnail(item: Item, pixels: number, signal: AbortSignal, page?: number) {
+  if (sharedFile) return fetchShared(item, { as: 'picture', page: `${page ?? 1}` }, { signal });
   const version = item.version ? `versionId=${item.version}` : `v=${item.etag}`;
   const path = `/a/skep/thumbnail/${encodePath(pathInTime(item))}?size=${pixels}&${version}`;
-  return (await request('GET', path, { signal })).blob();
+  return request('GET', page ? `${path}&page=${page}` : path, { signal });
 }
 
-/** Returns an address of the item in a form that browsers show. It works until the signal aborts. */
-export async function mediaUrl(item: Item, signal: AbortSignal) {
-  if (!needsRendering(item.name)) return contentUrl(item);
-  const url = URL.createObjectURL(await readThumbnail(item, PREVIEW_PIXELS, signal));
-  signal.addEventListener('abort', () => URL.revokeObjectURL(url));
-  return url;
+export const readThumbnail = async (item: Item, pixels: number, signal: AbortSignal) =>
+  (await fetchThumbnail(item, pixels, signal)).blob();
+
+/**
+ * Returns an address of a page in a form that browsers show. It works until the signal aborts.
+ * `pages` is 0 unless the server has counted them.
+ */
+export async function readPage(item: Item, page: number, signal: AbortSignal) {
+  if (!needsRendering(item.name)) return { src: await contentUrl(item), page, pages: 0 };
+  const response = await fetchThumbnail(item, PREVIEW_PIXELS, signal, page);
+  const src = URL.createObjectURL(await response.blob());
+  signal.addEventListener('abort', () => URL.revokeObjectURL(src));
+  return { src, page, pages: Number(response.headers.get('x-page-count')) };
 }
+
+export const mediaUrl = async (item: Item, signal: AbortSignal) =>
+  (await readPage(item, 1, signal)).src;
 
 export type FileText = Schema<'skepFileText'>;
 

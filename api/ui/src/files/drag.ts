@@ -6,7 +6,7 @@ import { workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
 import { askToAdd } from '../sharing/adding';
 import { takeDropped, uploadDropped } from '../upload/choose';
-import { canShare, isWithin, labelOf, parentOf, pathInTime, type Item } from './item';
+import { canPutInCell, isWithin, labelOf, parentOf, pathInTime, type Item } from './item';
 import { list } from './listing';
 import { copy, move } from './transfer';
 import { choicesForFiles, choicesForItems, uploadNamesakes } from './top-drop';
@@ -47,7 +47,7 @@ const canJoin = (items: Item[], folder: string) =>
   !parentOf(folder) &&
   workspaceOf(folder)?.isMine &&
   items.length > 0 &&
-  items.every((item) => canShare(item) && !isWithin(item.path, folder));
+  items.every((item) => canPutInCell(item) && !isWithin(item.path, folder));
 
 async function drop(event: DragEvent, folder: string) {
   const [items, data, cell] = [dragged, event.dataTransfer!, workspaceOf(folder)];

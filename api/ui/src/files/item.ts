@@ -126,3 +126,5 @@ export function canShare({ path, at }: Item) {
   const workspace = workspaceOf(path);
   return !at && !session.user.isExternal && (!workspace?.isCell || workspace.isMine);
 }
+
+export const canPutInCell = (item: Item) => session.user.mayCreateCells && canShare(item);

@@ -92,7 +92,7 @@
 
 <SidePanel title={contact.Label} subtitle={KIND_NAMES[contact.Kind]} {onclose}>
   <div class="line wrap">
-    {#if id !== session.user.id && !session.user.isExternal}<button
+    {#if id !== session.user.id && session.user.mayCreateCells}<button
         class="btn btn-s"
         onclick={() => openDialog(ShareDialog, { items: [], invited: contact })}
       >

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { liveResource } from '../core/changes.svelte';
   import { openDialog } from '../core/overlays.svelte';
-  import { canShare, type Item } from '../files/item';
+  import { canPutInCell, canShare, type Item } from '../files/item';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import { accessTo, describeAccess } from './access';
@@ -23,12 +23,14 @@
   <p class="small anywhere">{found.value?.id === id ? describeAccess(found.value) : '…'}</p>
   {#if canShare(item)}
     <div class="line wrap">
-      <button class="btn btn-s" onclick={() => openDialog(ShareDialog, { items: [item] })}>
-        <Icon name="cell" small />{t`New cell`}
-      </button>
-      <button class="btn btn-s" onclick={() => askToAdd({ items: [item] })}>
-        <Icon name="plus" small />{t`Add to a cell…`}
-      </button>
+      {#if canPutInCell(item)}
+        <button class="btn btn-s" onclick={() => openDialog(ShareDialog, { items: [item] })}>
+          <Icon name="cell" small />{t`New cell`}
+        </button>
+        <button class="btn btn-s" onclick={() => askToAdd({ items: [item] })}>
+          <Icon name="plus" small />{t`Add to a cell…`}
+        </button>
+      {/if}
       <button class="btn btn-s" onclick={() => openLinkDialog({ item })}>
         <Icon name="link" small />{t`Public link`}
       </button>

@@ -68,7 +68,7 @@
 <section>
   <h2>
     {@render heading('cells', t`Cells`)}
-    {#if !session.user.isExternal}<IconButton
+    {#if session.user.mayCreateCells}<IconButton
         small
         icon="plus"
         label={t`New cell`}

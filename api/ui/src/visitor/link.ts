@@ -19,7 +19,7 @@ interface SharedFile {
   shades?: Record<string, string>;
 }
 
-type ReaderQuery = { as: 'bytes' | 'text' | 'picture'; encoding?: string };
+type ReaderQuery = { as: 'bytes' | 'text' | 'picture'; encoding?: string; page?: string };
 
 const described = window.frameElement?.getAttribute('data-file');
 

@@ -1,9 +1,8 @@
 // Draws every page of a PDF as a picture for the printer.
 
 import type { PDFDocumentProxy, PDFPageProxy } from 'pdfjs-dist';
-import { sheetOf, tooLargeToPrint } from '../preview/printing.svelte';
+import { PRINTED_PAGES_MAX, sheetOf, tooLargeToPrint } from '../preview/printing.svelte';
 
-const PAGES_MAX = 500;
 const PIXELS_PER_POINT = 200 / 72;
 const PAGE_PIXELS_MAX = 8 << 20;
 
@@ -14,7 +13,7 @@ const isOblong = (page: PDFPageProxy) => {
 
 /** The pictures last until `signal` ends. The first page decides how the paper lies. */
 export async function printoutOf(pdf: PDFDocumentProxy, signal: AbortSignal) {
-  if (pdf.numPages > PAGES_MAX) throw tooLargeToPrint();
+  if (pdf.numPages > PRINTED_PAGES_MAX) throw tooLargeToPrint();
   const isPaperOblong = isOblong(await pdf.getPage(1));
   const pages = document.createElement('div');
   pages.className = isPaperOblong ? 'oblong' : 'upright';

@@ -3,11 +3,13 @@
   import { resource } from '../../core/resource.svelte';
   import { t } from '../../language/language';
   import Loaded from '../../ui/Loaded.svelte';
+  import Skeleton from '../../ui/Skeleton.svelte';
   import { sharedFile } from '../../visitor/link';
-  import { mediaUrl } from '../content';
+  import { readPage } from '../content';
   import { kindOf, type Item } from '../item';
   import { needsRendering } from '../pictures';
   import NoPreview from './NoPreview.svelte';
+  import Pages from './Pages.svelte';
   import { offerPrint, sheetOf } from './printing.svelte';
   import Subtitles from './Subtitles.svelte';
 
@@ -19,7 +21,9 @@
   }
   let { item, neighbours = [], turns = 0 }: Props = $props();
 
-  const url = resource((signal) => mediaUrl(item, signal));
+  let page = $state(1);
+  const url = resource((signal) => readPage(item, page, signal));
+  const pages = $derived(url.value?.pages ?? 0);
   const isUndrawn = $derived(
     url.error instanceof ApiError && [400, 409].includes(url.error.status),
   );
@@ -41,12 +45,19 @@
   }
 </script>
 
+{#if pages > 1}<Pages {item} {pages} bind:page />{/if}
 {#if isUndrawn}
-  <NoPreview {item} title={t`This file can't be shown`} text={messageOf(url.error)} />
+  <NoPreview
+    {item}
+    title={pages > 1 ? t`This page can't be shown` : t`This file can't be shown`}
+    text={messageOf(url.error)}
+  />
 {:else}
   <Loaded resource={url}>
-    {#snippet children(src)}
-      {#if hasFailed}
+    {#snippet children({ src, page: loaded })}
+      {#if loaded !== page}
+        {#if !url.error}<Skeleton />{/if}
+      {:else if hasFailed}
         <NoPreview {item} title={t`Your browser couldn't show this file`} />
       {:else if kind === 'image'}
         <button
@@ -62,10 +73,10 @@
             class={{ sideways: turns % 2 }}
             style:rotate="{turns * 90}deg"
             {onerror}
-            {@attach () => offerPrint({ make: () => sheetOf(src) })}
+            {@attach () => (pages > 1 ? undefined : offerPrint({ make: () => sheetOf(src) }))}
           />
         </button>
-        {#if needsRendering(item.name)}<p class="small soft">
+        {#if needsRendering(item.name) && !pages}<p class="small soft">
             {t`The preview shows the first picture in this file, and reduces a large one.`}
           </p>{/if}
       {:else}

@@ -6,6 +6,8 @@ import { t } from '../../language/language';
 /** Makes the document for paper. Only one that is made at once serves the browser's own menu. */
 export type Printable = { make: () => Node } | { prepare: (signal: AbortSignal) => Promise<Node> };
 
+export const PRINTED_PAGES_MAX = 500;
+
 export const printing = $state<{ offered?: Printable }>({});
 let latest: Printable | undefined;
 
