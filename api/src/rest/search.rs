@@ -23,6 +23,7 @@ use crate::service::paths::instant;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
+use crate::service::people::outsiders::Outsiders;
 use crate::service::scan_turns::ScanKind;
 
 mod facets;
@@ -181,7 +182,7 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
         None
     };
     let now_micros = at.unwrap_or_else(|| caller.service().now_micros());
-    let counts = with_counts.then(|| SearchCounts::of(&outcome.found, now_micros, caller.view()));
+    let counts = with_counts.then(|| SearchCounts::of(&outcome.found, now_micros, &caller));
     let results =
         page.iter().map(|(entry, place)| entry_node(entry, place, is_editable(&caller, place)));
     let response = answer(NodeSearchResults {
@@ -250,8 +251,14 @@ impl NodeSearchQuery {
         if !self.author.is_empty() && !caller.identity().link {
             author = caller.view().user_by_login(&self.author.to_lowercase())?;
         }
+        let mut author = author.map(|user| record_id(&user.id));
+        if let Some(id) = author
+            && Outsiders::of(caller.view(), caller.who())?.include(id)?
+        {
+            author = None;
+        }
         Ok(SearchTerms {
-            author: author.map(|user| record_id(&user.id).0),
+            author: author.map(|id| id.0),
             in_name: self.file_name.clone(),
             in_tags: self.tags.clone(),
             in_text: self.content.clone(),

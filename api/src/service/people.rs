@@ -10,6 +10,7 @@ pub(crate) mod groups;
 pub(crate) mod help_desk;
 pub mod identity;
 pub(crate) mod import;
+pub(crate) mod outsiders;
 mod policies;
 pub(crate) mod roles;
 pub(crate) mod users;
@@ -79,6 +80,24 @@ impl Viewer {
 
     pub(crate) fn sees(&self, holder: &RoleHolder) -> bool {
         self.may(&Visibility::of_holder(holder), ObjectAction::Read)
+    }
+
+    /// Returns true if the viewer is kept apart from this holder, and so must not learn its name
+    /// even where other hidden people are named.
+    fn is_outsider(&self, holder: &RoleHolder) -> bool {
+        Visibility::of_holder(holder).is_apart_from(&self.subjects)
+    }
+
+    /// Like [`Viewer::is_outsider`], for an id. A deleted holder counts, because its circles are no
+    /// longer known.
+    pub(crate) fn is_apart_from(&self, id: RecordId) -> Result<bool, Failure> {
+        if self.subjects.circles().is_empty() {
+            return Ok(false);
+        }
+        match self.view.role_holder(id)? {
+            Some(holder) => Ok(self.is_outsider(&holder)),
+            None => Ok(self.view.is_retired(id)?),
+        }
     }
 
     /// Looks up a visible user, user group, role or team.

@@ -24,6 +24,7 @@ use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
 use tokio::time::Instant;
 
+use super::people::outsiders::Outsiders;
 use super::system_turns::{CommandLane, SystemTurn};
 use super::{Service, command_of};
 use crate::auth::gate;
@@ -203,7 +204,7 @@ impl Service {
             let mut empty = Box::<Command>::default();
             Box::pin(self.authorize(&proof, &mut empty, deadline)).await?;
         }
-        Err(failure_for(&proof, error))
+        Err(failure_for(self, &proof, error))
     }
 
     /// Tells the group how much room the old versions under a command's quotas may compete for.
@@ -301,7 +302,7 @@ impl Service {
                     deadline += pause_after(&error);
                     Box::pin(upload_pin::review(self, group, command, deadline)).await?;
                 }
-                Err(error) => return Err(failure_for(proof, error)),
+                Err(error) => return Err(failure_for(self, proof, error)),
             }
         }
     }
@@ -342,7 +343,7 @@ impl Service {
         let Some(rejection) = rejection.filter(|it| !passing.contains(&it.code())) else {
             return Ok(());
         };
-        Err(failure_for(proof, ProposeError::Rejected(rejection)).audit(AuditRule::ByCode))
+        Err(failure_for(self, proof, ProposeError::Rejected(rejection)).audit(AuditRule::ByCode))
     }
 
     /// Returns true if rights have changed with `proposed` or just after it.
@@ -400,15 +401,24 @@ fn rejection_code(error: &ProposeError) -> Option<RejectionCode> {
     Some(rejection.code())
 }
 
-/// Converts an error, and leaves out details about folders that the caller may not be allowed to
-/// see.
+/// Converts an error, and leaves out details about folders and people that the caller may not be
+/// allowed to see.
 fn failure_for<A: Action, S: Subject>(
+    service: &Service,
     proof: &Authorized<A, S>,
     mut error: ProposeError,
 ) -> Failure {
     if let ProposeError::Rejected(rejection) = &mut error
         && proof.reach().is_some()
         && matches!(rejection.code(), RejectionCode::QuotaExceeded | RejectionCode::HoldsWorkspace)
+    {
+        rejection.detail.clear();
+    }
+    // The detail names the holder of the lock.
+    if let ProposeError::Rejected(rejection) = &mut error
+        && rejection.code() == RejectionCode::Locked
+        && !Outsiders::of(&service.metadata().system_stale(), proof.who())
+            .is_ok_and(|outsiders| outsiders.are_none())
     {
         rejection.detail.clear();
     }

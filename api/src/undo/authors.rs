@@ -18,6 +18,7 @@ use crate::auth::rights::ReadAccount;
 use crate::error_code::Failure;
 use crate::service::paths::instant;
 use crate::service::people::identity::record_id;
+use crate::service::people::outsiders::Outsiders;
 use crate::service::scan_turns::ScanKind;
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -98,7 +99,13 @@ pub(crate) async fn list(caller: &Caller, asked: UndoAuthorsQuery) -> Result<Und
         }
         complete &= cursor.is_none();
     }
-    let mut rows: Vec<AuthorCount> = counts.into_values().collect();
+    let outsiders = Outsiders::of(caller.view(), caller.who())?;
+    let mut rows = Vec::new();
+    for ((user, _), row) in counts {
+        if !outsiders.include(user)? {
+            rows.push(row);
+        }
+    }
     rows.sort_by_key(|row| Reverse(row.last_at));
     let authors = rows.into_iter().map(|row| describe(caller.view(), row));
     Ok(UndoAuthors { authors: authors.collect::<Result<_, _>>()?, complete })

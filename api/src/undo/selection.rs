@@ -19,6 +19,7 @@ use crate::service::id_bytes;
 use crate::service::paths::instant;
 use crate::service::paths::place::Place;
 use crate::service::people::identity::record_id;
+use crate::service::people::outsiders::Outsiders;
 
 /// The changes to undo. This is a stored format, so fields may only be added.
 #[derive(Serialize, Deserialize)]
@@ -139,9 +140,12 @@ fn fault_of(request: &UndoRequest) -> Option<&'static str> {
 
 fn author_of(caller: &Caller, request: &UndoRequest) -> Result<RecordId, Failure> {
     let view = caller.view();
+    let outsiders = Outsiders::of(view, caller.who())?;
     if !request.link.is_empty() {
         // The link may have been deleted, to stop the damage.
         return match request.link.parse::<RecordId>() {
+            // Like an unknown id, this one selects no change.
+            Ok(id) if outsiders.include(id)? => Ok(RecordId(caller.service().draw_id())),
             Ok(link) if view.user(link)?.is_none() => Ok(link),
             _ => Err(Failure::new(ErrorCode::NotFound, "Link: this is not the id of a link")),
         };
@@ -159,7 +163,10 @@ fn author_of(caller: &Caller, request: &UndoRequest) -> Result<RecordId, Failure
         Ok(id) if view.user(id)?.is_some() || view.is_retired(id)? => Some(id),
         Ok(_) | Err(_) => None,
     };
-    user.or(by_id).ok_or_else(|| {
-        Failure::new(ErrorCode::NotFound, format!("there is no user named {}", request.by))
-    })
+    match user.or(by_id) {
+        Some(id) if !outsiders.include(id)? => Ok(id),
+        Some(_) | None => {
+            Err(Failure::new(ErrorCode::NotFound, format!("there is no user named {}", request.by)))
+        }
+    }
 }

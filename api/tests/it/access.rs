@@ -9,6 +9,7 @@ use crate::harness::{Node, TestResponse, now_micros};
 use crate::people_fixtures::{Person, column, text_of};
 
 mod acl;
+mod apart;
 mod as_entered;
 mod banned_past;
 mod bins;

@@ -116,6 +116,33 @@ async fn a_room_does_not_name_members_who_are_hidden_from_the_viewer() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn people_who_are_kept_apart_read_each_other_by_name_only_in_a_cell() {
+    let scene = ChatScene::start().await;
+    let ChatScene { node, ana, cell, .. } = &scene;
+    node.keep_apart("/north").await;
+    let bob = node.person_with("bob", json!({"GroupPath": "/north"})).await;
+    let cy = node.person("cy").await;
+    let members = [&bob, &cy].map(|who| crate::shares::member(&who.id, "r"));
+    let add = json!({"Add": members});
+    node.call_as(ana, "PATCH", &format!("/a/skep/share/cell/{cell}/members"), add).await;
+    node.mkdir("common-files/open").await;
+    let folder = text_of(&node.stat(&ana.token, "common-files/open").await["Uuid"]);
+    for (kind, id, name) in [("WORKSPACE", cell, "cy"), ("NODE", &folder, "Somebody")] {
+        let mut reader = scene.enter(&bob, kind, id, &Value::Null).await;
+        scene.enter(&cy, kind, id, &Value::Null).await.post("hello").await;
+        let message = reader.next().await;
+        assert_eq!([&message["Author"], &message["Info"]["AuthorName"]], [name, name]);
+        reader.post("@cy @ana").await;
+    }
+    let mentions = async |who: &Person| {
+        let inbox = node.call_as(who, "POST", "/a/activity/stream", json!({})).await;
+        column(&inbox["items"], "/type").into_iter().filter(|kind| kind == "Mention").count()
+    };
+    assert_eq!((mentions(ana).await, mentions(&cy).await), (1, 0), "only the owner is reached");
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broken_connection_neither_loses_nor_repeats_a_message() {
     let scene = ChatScene::start().await;
     let (mut ana, mut guest) = (scene.join(&scene.ana).await, scene.join(&scene.guest).await);

@@ -106,6 +106,14 @@ impl Node {
         text_of(&made["Uuid"])
     }
 
+    /// Keeps a user group apart, and returns its id.
+    pub(crate) async fn keep_apart(&self, path: &str) -> String {
+        let (parent, name) = path.rsplit_once('/').expect("the path starts with a slash");
+        let group = json!({"IsGroup": true, "GroupPath": parent, "KeepApart": true});
+        let url = format!("/a/user/{name}");
+        text_of(&self.call_as(&self.admin().await, "PUT", &url, group).await["Uuid"])
+    }
+
     /// Creates a role, and returns its id.
     pub(crate) async fn role(&self, fields: Value) -> String {
         let id = new_uuid();

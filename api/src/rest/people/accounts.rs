@@ -38,6 +38,8 @@ pub(crate) struct PutUserRequest {
     is_group: bool,
     /// The name of the user group.
     group_label: String,
+    /// Lets the members of a user group see only each other. This is a Skep extension.
+    keep_apart: Option<bool>,
     /// `displayName`, `avatar`, `parameter:core.conf:lang`, `email`, `profile`, `locks`,
     /// `skep:quota_bytes`, `skep:quota_entries`. An outdated `skep:revision` is refused.
     attributes: Option<BTreeMap<String, String>>,
@@ -98,11 +100,15 @@ pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) ->
             parent_path: sent.group_path,
             name: given(sent.group_label).unwrap_or(login),
             label: attributes.remove(attributes::DISPLAY_NAME),
+            keep_apart: sent.keep_apart,
             policies,
             create_only: sent.create_only,
         };
         let (viewer, group) = groups::save(&caller, &form).await?;
         return Ok(answer(UserMessage::of_group(&viewer, &group)?));
+    }
+    if sent.keep_apart == Some(true) {
+        return Err(malformed("KeepApart: set it on a user group or a role").into());
     }
     if let Some(user) = Viewer::calling(&caller)?.user_by_login(&login)? {
         check_login(&user.login, &sent.login)?;

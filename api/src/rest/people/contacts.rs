@@ -230,7 +230,7 @@ fn find(
     let search = NameSearch::new(&query.search);
     let search = if is_internal(&viewer.user) { search.with_addresses() } else { search };
     let mut found = Vec::new();
-    for entry in directory.find(&search, &query.after) {
+    for entry in directory.find(&search, &query.after, &viewer.subjects) {
         let holder = viewer.holder(entry.id)?.filter(|holder| wanted.contains(&kind_of(holder)));
         found.extend(holder.map(|holder| (entry.position.clone(), holder)));
         if found.len() > limits::CONTACTS_PAGE {

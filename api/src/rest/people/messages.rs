@@ -36,6 +36,9 @@ pub(crate) struct UserMessage {
     /// The path of a user group, including its name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub full_path: String,
+    /// Present for a user group, and true if its members see only each other.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keep_apart: Option<bool>,
     /// `displayName`, `email`, `profile`, `locks` and others, as far as the caller may see them.
     pub attributes: BTreeMap<String, String>,
     /// The roles and teams, as far as the caller may see them.
@@ -80,6 +83,7 @@ impl UserMessage {
             is_group: true,
             group_label: group.name.clone(),
             full_path: viewer.view.group_path(id)?,
+            keep_apart: Some(group.keep_apart),
             attributes: BTreeMap::from([(attributes::DISPLAY_NAME.to_owned(), label.clone())]),
             ..Self::default()
         };
@@ -114,6 +118,8 @@ pub(crate) struct RoleMessage {
     duties: Vec<DutyName>,
     /// True if the role counts after a user's own role.
     force_override: bool,
+    /// True if its members see only each other.
+    keep_apart: bool,
     /// The time of the last change, in seconds since the Unix epoch.
     last_updated: i32,
     /// The state of the record. A change that sends back an outdated one is refused.
@@ -141,6 +147,7 @@ impl RoleMessage {
             uuid: role_text(holder.id()),
             label: holder.label().to_owned(),
             is_team: holder.is_team(),
+            keep_apart: holder.keeps_apart(),
             policies_context_editable: viewer.may(&rules, ObjectAction::EditRules),
             can_edit: viewer.may(&rules, ObjectAction::Write),
             can_manage: rules.is_managed_by(&viewer.subjects),

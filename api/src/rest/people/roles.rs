@@ -38,6 +38,8 @@ pub(crate) struct PutRoleRequest {
     duties: Option<Vec<DutyName>>,
     /// Makes the role count after a user's own role.
     force_override: Option<bool>,
+    /// Lets the role's members see only each other. This is a Skep extension.
+    keep_apart: Option<bool>,
     /// The rules of its visibility.
     policies: Option<Vec<PolicyMessage>>,
 }
@@ -91,6 +93,7 @@ pub(crate) async fn put_role(Path(uuid): Path<String>, request: RestRequest) -> 
         auto_applies: sent.auto_applies.as_deref().map(profiles).transpose()?,
         duties: sent.duties.map(|names| names.into_iter().map(Into::into).collect()),
         force_override: sent.force_override,
+        keep_apart: sent.keep_apart,
         policies: sent.policies.as_deref().map(policies_of).transpose()?,
     };
     Ok(answer(changed(&roles::save(&caller, &form).await?, form.id)?))

@@ -8,15 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use skep_metadata::state::people::label_of;
-use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
+use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::search::{limits, tags_of};
 use crate::service::files::tree::is_folder;
 use crate::service::paths::place::Place;
+use crate::service::people::outsiders::Outsiders;
 
 const SIZES_BYTES: [u64; 3] = [1_000_000, 100_000_000, 1_000_000_000];
 const AGES_DAYS: [u64; 4] = [1, 7, 31, 365];
@@ -62,7 +63,7 @@ impl SearchCounts {
     pub(super) fn of(
         found: &[(Entry, Place)],
         now_micros: u64,
-        view: &SystemView,
+        caller: &Caller,
     ) -> Result<Self, Failure> {
         let mut counts = Self { has_more: found.len() > limits::COUNTED_MAX, ..Self::default() };
         let (mut tags, mut authors) = (Vec::new(), Vec::new());
@@ -92,8 +93,12 @@ impl SearchCounts {
         for (tag, count) in most_frequent(tags) {
             counts.tags.push(CountedValue { label: tag.clone(), value: tag, count });
         }
+        let outsiders = Outsiders::of(caller.view(), caller.who())?;
         for (id, count) in most_frequent(authors) {
-            let Some(user) = view.user(id)? else { continue };
+            let Some(user) = caller.view().user(id)? else { continue };
+            if outsiders.include(id)? {
+                continue;
+            }
             let label = label_of(&user).to_owned();
             counts.authors.push(CountedValue { value: user.login, label, count });
         }

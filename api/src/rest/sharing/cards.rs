@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use skep_metadata::state::people::{RoleHolder, is_internal, profile_name, profile_of, role_text};
+use skep_metadata::state::people::{
+    ROOT_GROUP, RoleHolder, is_internal, profile_name, profile_of, role_text,
+};
 use skep_metadata::state::resource_policy::ObjectAction;
 use skep_metadata::state::rights::bits;
 use skep_placement::ids::RecordId;
@@ -45,7 +47,13 @@ pub(super) async fn cell(caller: &Caller, cell: &Share) -> Result<CellMessage, F
         let grant = caller.view().grant(*role, cell.id())?;
         if *rights != 0 {
             let granted_at = grant.map_or(0, |grant| grant.granted_at);
-            let member = CellMember { granted_at, ..member(&viewer, *role, *rights)? };
+            let mut who = person(&viewer, *role)?;
+            // The owner and managers must know the members, and all may know that everybody is one.
+            let is_named = message.can_invite || [cell.owner(), ROOT_GROUP].contains(role);
+            if !is_named && viewer.is_apart_from(*role)? {
+                who.label.clear();
+            }
+            let member = CellMember { granted_at, ..member(&viewer, *role, who, *rights)? };
             message.acls.insert(role_text(*role), member);
         } else if message.can_invite {
             let left = grant.map(|grant| grant.granted_by == grant.user);
@@ -164,8 +172,13 @@ fn person(viewer: &Viewer, user: RecordId) -> Result<SharePerson, Failure> {
     Ok(SharePerson { uuid: user.to_string(), login, label: label.unwrap_or_default(), left: None })
 }
 
-fn member(viewer: &Viewer, role: RecordId, rights: u32) -> Result<CellMember, Failure> {
-    let (id, SharePerson { login, label, .. }) = (role_text(role), person(viewer, role)?);
+fn member(
+    viewer: &Viewer,
+    role: RecordId,
+    SharePerson { login, label, .. }: SharePerson,
+    rights: u32,
+) -> Result<CellMember, Failure> {
+    let id = role_text(role);
     let action = |name: &str| MemberAction { name: name.to_owned(), value: "1".to_owned() };
     let actions = names_of(rights, &ACTIONS).into_iter().map(action).collect();
     let mut member = CellMember { actions, ..CellMember::default() };

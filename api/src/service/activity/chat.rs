@@ -27,6 +27,7 @@ use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::Viewer;
 use crate::service::people::identity::record_id;
+use crate::service::people::outsiders::Outsiders;
 
 /// A room that a caller was found to have access to. Each use rechecks that access.
 #[derive(Clone, Debug)]
@@ -140,7 +141,9 @@ impl OpenRoom {
             let Some(user) = viewer.view.user(id)? else { continue };
             let is_member = user.id == cell.owner
                 || rights::member_rights(&viewer.view, &user, cell)? & bits::READ != 0;
-            if is_member && (listed.contains(&user.login) || viewer.holder(id)?.is_some()) {
+            let is_listed = listed.contains(&user.login)
+                && (user.id == cell.owner || !viewer.is_apart_from(id)?);
+            if is_member && (is_listed || viewer.holder(id)?.is_some()) {
                 names.push(label_of(&user).to_owned());
             }
         }
@@ -170,6 +173,15 @@ impl OpenRoom {
         }
         page.more &= page.messages.iter().all(is_shown);
         page.messages.retain(is_shown);
+        // A message in a cell addresses its members, and so keeps the name of its author.
+        if !self.place.is_share() {
+            let mut outsiders = Outsiders::of(caller.view(), caller.who())?;
+            for author in page.messages.iter_mut().filter_map(|message| message.author.as_mut()) {
+                if outsiders.conceal(&mut author.login)? {
+                    author.user.clear();
+                }
+            }
+        }
         page.room_changed_at = page.room_changed_at.max(since);
         Ok(page)
     }
@@ -224,7 +236,8 @@ impl OpenRoom {
             let Some(user) = viewer.view.user_by_login(&login)? else { continue };
             let is_member = self.place.is_share()
                 && (user.id == workspace.owner
-                    || rights::member_rights(&viewer.view, &user, workspace)? & bits::READ != 0);
+                    || (rights::member_rights(&viewer.view, &user, workspace)? & bits::READ != 0
+                        && !viewer.is_apart_from(record_id(&user.id))?));
             let is_comment = matches!(self.room, Room::Entry(_));
             if is_member || (is_comment && viewer.user_by_login(&login)?.is_some()) {
                 users.push(user.id);

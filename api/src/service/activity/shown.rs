@@ -22,6 +22,7 @@ use crate::service::paths::by_id::entry_finder::{EntryFinder, ReadableEntry};
 use crate::service::paths::instant;
 use crate::service::people::Viewer;
 use crate::service::people::identity::record_id;
+use crate::service::people::outsiders::{Outsiders, SOMEBODY};
 
 /// Something that somebody did.
 #[derive(Debug, Serialize, ToSchema)]
@@ -95,7 +96,9 @@ pub(crate) async fn newest(
     let caller = caller.refreshed(&caller.context().continued()).await?;
     let open = caller.workspaces()?.into_iter().map(|workspace| workspace.id).collect();
     let finder = EntryFinder::new(&caller)?;
-    let mut reader = NoticeReader { caller: &caller, open, finder, entries: BTreeMap::new() };
+    let outsiders = Outsiders::of(caller.view(), caller.who())?;
+    let mut reader =
+        NoticeReader { caller: &caller, open, finder, outsiders, entries: BTreeMap::new() };
     let mut items = Vec::new();
     for (datasource, notice, unread) in notices {
         if items.len() == limit {
@@ -112,6 +115,7 @@ struct NoticeReader<'a> {
     /// The ids of the workspaces that the caller can open.
     open: Vec<bytes::Bytes>,
     finder: EntryFinder,
+    outsiders: Outsiders,
     entries: BTreeMap<(DatasourceId, EntryId), Option<ReadableEntry>>,
 }
 
@@ -193,11 +197,15 @@ impl NoticeReader<'_> {
             let is_known = if_allowed(known)?.flatten().is_some();
             user = user.filter(|_| is_known);
         }
+        // A notice without an entry is about a cell, and its actor has addressed the reader.
+        if !notice.entry.is_empty() && self.outsiders.include(id)? {
+            user = None;
+        }
         // The visitors of a link act under its id. Only its owner learns which link it was.
         let link = if user.is_none() { self.caller.view().workspace(id)? } else { None };
         let name = match link.filter(|link| record_id(&link.owner) == self.caller.user()) {
             Some(link) => format!("Visitor of the link {}", link.label),
-            None => user.as_ref().map_or("Somebody", label_of).to_owned(),
+            None => user.as_ref().map_or(SOMEBODY, label_of).to_owned(),
         };
         Ok(ActivityParty {
             kind: "Person",

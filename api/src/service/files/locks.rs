@@ -15,6 +15,7 @@ use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
+use crate::service::people::outsiders::Outsiders;
 use crate::service::{Service, id_bytes};
 
 /// The options for acquiring a lock.
@@ -236,7 +237,13 @@ impl Service {
             return Ok(LockList { locks: Vec::new(), is_truncated });
         }
         let mut size = self.collected_size();
-        for (names, lock, _) in &seen {
+        let mut outsiders = Outsiders::of(&self.metadata().system_stale(), proof.who())?;
+        for (names, lock, _) in &mut seen {
+            if let Some(owner) = &mut lock.owner
+                && outsiders.conceal(&mut owner.login)?
+            {
+                lock.owner_xml.clear();
+            }
             size.add(skep_metadata::query::path_bytes(names) + lock.owner_xml.len())?;
         }
         // Lock paths start at the datasource root, so strip the components down to the workspace

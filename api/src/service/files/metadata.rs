@@ -27,6 +27,7 @@ use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::collected_size::CollectedSize;
 use crate::service::paths::place::Place;
+use crate::service::people::outsiders::Outsiders;
 use crate::service::{Service, required};
 
 mod definitions;
@@ -170,7 +171,13 @@ impl VisibleNotes {
     /// Removes the entry's notes that the user may not read.
     pub(crate) fn only(&mut self, entry: &mut Entry) -> Result<(), Failure> {
         let mut seen = Vec::with_capacity(entry.meta.len());
-        for note in std::mem::take(&mut entry.meta) {
+        for mut note in std::mem::take(&mut entry.meta) {
+            if note.namespace == CONTENT_LOCK
+                && let Ok(mut holder) = serde_json::from_str::<String>(&note.json)
+                && Outsiders::of(&self.view, &self.who)?.conceal(&mut holder)?
+            {
+                note.json = serde_json::Value::from(holder).to_string();
+            }
             if self.may_read(&note.namespace)? {
                 seen.push(note);
             }

@@ -18,6 +18,7 @@ use crate::service::audit::reads::AuditedRead;
 use crate::service::audit::refused_item::refused_at;
 use crate::service::history::recycle::note_of_place;
 use crate::service::paths::place::Place;
+use crate::service::people::outsiders::conceal_authors;
 use crate::service::{Service, id_bytes};
 
 /// The options for a stat.
@@ -107,7 +108,11 @@ impl Service {
         let answer =
             self.query_creating_home(&mut proof, query::What::Versions(question), context).await?;
         match answer.what {
-            Some(answer::What::Versions(page)) => Ok(page),
+            Some(answer::What::Versions(mut page)) => {
+                let authors = page.versions.iter_mut().map(|version| &mut version.author);
+                conceal_authors(self, proof.who(), authors)?;
+                Ok(page)
+            }
             other => Err(absent_or_fault(proof.subject(), other)),
         }
     }

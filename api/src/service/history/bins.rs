@@ -21,6 +21,7 @@ use crate::service::files::tree::{StatRequest, entry_id, is_folder};
 use crate::service::paths::by_id::{place_of_uuid, readable_roots};
 use crate::service::paths::place::{Place, RECYCLE_BIN};
 use crate::service::paths::user_path::UserPath;
+use crate::service::people::outsiders::Outsiders;
 use crate::service::required;
 
 /// A recycle bin that has items, or that could not be read.
@@ -186,7 +187,13 @@ async fn locate(
     let mut proof = caller.authorize::<ReadTree, _>(bin.clone())?;
     let context = caller.context().continued();
     match caller.service().ask(&mut proof, query::What::LocateMany(wanted), &context).await? {
-        answer::What::LocateMany(located) => Ok(located.found),
+        answer::What::LocateMany(mut located) => {
+            let mut outsiders = Outsiders::of(caller.view(), caller.who())?;
+            for found in &mut located.found {
+                outsiders.conceal(&mut found.deleted_by)?;
+            }
+            Ok(located.found)
+        }
         _ => required(None, "entries"),
     }
 }

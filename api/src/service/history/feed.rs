@@ -30,6 +30,7 @@ use crate::service::Service;
 use crate::service::files::metadata::VisibleNotes;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::paths::place::Place;
+use crate::service::people::outsiders::conceal_changes;
 use crate::service::scan_turns::ScanKind;
 
 mod sharing;
@@ -342,6 +343,8 @@ impl Follower {
             }
             position =
                 FeedPosition { index: page.last_index, sub: page.last_sub, ..self.end_of(&page) };
+            // Followers share their pages, so each conceals names only in its own copy.
+            let page = conceal_changes(&self.service, self.proof.who(), page)?;
             let events = page.changes.into_iter().filter(|shown| self.may_see(shown));
             let events =
                 events.filter_map(|shown| event_of(self.place(), position, shown)).collect();

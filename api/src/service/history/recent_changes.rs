@@ -19,6 +19,7 @@ use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::paths::place::Place;
+use crate::service::people::outsiders::conceal_changes;
 
 /// The recent changes below a folder.
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -166,7 +167,7 @@ impl Service {
         let context = context.continued();
         match self.query_creating_home(proof, query::What::Changes(question), &context).await?.what
         {
-            Some(answer::What::Changes(page)) => Ok(page),
+            Some(answer::What::Changes(page)) => conceal_changes(self, proof.who(), page),
             other => Err(absent_or_fault(proof.subject(), other)),
         }
     }

@@ -14,6 +14,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::files::tree::entry_of;
 use crate::service::paths::place::Place;
+use crate::service::people::outsiders::conceal_authors;
 use crate::service::{Service, id_bytes, required};
 
 const IS_CURRENT: &str =
@@ -148,7 +149,8 @@ impl Service {
                 _ => failure,
             }
         })?;
-        let version = required(proposed.done.version.clone(), "version")?;
+        let mut version = required(proposed.done.version.clone(), "version")?;
+        conceal_authors(self, proof.who(), [&mut version.author])?;
         Ok(VersionChange { entry: entry_of(proposed, proof.subject())?, version })
     }
 }

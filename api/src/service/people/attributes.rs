@@ -93,7 +93,7 @@ pub(crate) fn shown(
     if !user.owner.is_empty()
         && let Some(owner) = viewer.view.user(record_id(&user.owner))?
     {
-        show(true, ADDED_BY, label_of(&owner));
+        show(!viewer.is_apart_from(record_id(&owner.id))?, ADDED_BY, label_of(&owner));
         show(sees_all || is_owner, OWNER, &record_id(&owner.id).to_string());
     }
     Ok(shown)

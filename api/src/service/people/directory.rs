@@ -3,12 +3,17 @@
 //!
 //! Invariant: the directory only suggests ids. Callers read each with the viewer's rights.
 
+mod audience;
+
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use skep_metadata::state::people::RoleHolder;
+use skep_metadata::state::resource_policy::Subjects;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
 
+use self::audience::{Audience, CircleMembers};
 use crate::error_code::Failure;
 use crate::search::folded_words;
 use crate::service::Service;
@@ -21,6 +26,8 @@ pub(in crate::service) struct DirectoryCache(Mutex<Option<Arc<Directory>>>);
 pub(crate) struct Directory {
     revision: u64,
     entries: Vec<DirectoryEntry>,
+    /// The indexes of the entries that each audience might see, in ascending order.
+    by_audience: BTreeMap<Audience, Vec<usize>>,
 }
 
 pub(crate) struct DirectoryEntry {
@@ -50,8 +57,8 @@ pub(crate) fn of(service: &Service, view: &SystemView) -> Result<Arc<Directory>,
         return Ok(Arc::clone(directory));
     }
     // It outlives the request, and belongs to no account.
-    let entries = skep_heap::uncounted(|| entries_of(view))?;
-    Ok(Arc::clone(cached.insert(Arc::new(Directory { revision, entries }))))
+    let directory = skep_heap::uncounted(|| build(view, revision))?;
+    Ok(Arc::clone(cached.insert(Arc::new(directory))))
 }
 
 impl Directory {
@@ -60,9 +67,19 @@ impl Directory {
         &'a self,
         search: &'a NameSearch,
         after: &str,
+        viewer: &Subjects,
     ) -> impl Iterator<Item = &'a DirectoryEntry> {
         let first = self.entries.partition_point(|entry| entry.position.as_str() <= after);
-        self.entries[first..].iter().filter(move |entry| search.matches(entry))
+        let everybody = if viewer.circles().is_empty() { &self.entries[first..] } else { &[] };
+        let mut near = Vec::new();
+        for audience in Audience::all_with(viewer).filter(|_| !viewer.circles().is_empty()) {
+            let indexes = self.by_audience.get(&audience).into_iter().flatten().copied();
+            near.extend(indexes.filter(|index| *index >= first));
+        }
+        near.sort_unstable();
+        near.dedup();
+        let near = near.into_iter().map(|index| &self.entries[index]);
+        everybody.iter().chain(near).filter(move |entry| search.matches(entry))
     }
 
     /// Returns the users who have this address, whether or not they have confirmed it.
@@ -97,16 +114,25 @@ impl NameSearch {
     }
 }
 
-fn entries_of(view: &SystemView) -> Result<Vec<DirectoryEntry>, Failure> {
+fn build(view: &SystemView, revision: u64) -> Result<Directory, Failure> {
+    let members = CircleMembers::read(view)?;
     let users = view.each_user().map(|user| user.map(RoleHolder::User));
     let roles = view.each_role().map(|role| role.map(RoleHolder::Role));
     let groups = view.user_groups()?.into_iter().map(RoleHolder::Group).map(Ok);
-    let mut entries = Vec::new();
+    let mut found = Vec::new();
     for holder in users.chain(roles).chain(groups) {
-        entries.push(entry_of(&holder?));
+        let holder = holder?;
+        found.push((entry_of(&holder), members.audiences_of(&holder)));
     }
-    entries.sort_unstable_by(|left, right| left.position.cmp(&right.position));
-    Ok(entries)
+    found.sort_unstable_by(|(left, _), (right, _)| left.position.cmp(&right.position));
+    let mut directory = Directory { revision, entries: Vec::new(), by_audience: BTreeMap::new() };
+    for (entry, audiences) in found {
+        for audience in audiences {
+            directory.by_audience.entry(audience).or_default().push(directory.entries.len());
+        }
+        directory.entries.push(entry);
+    }
+    Ok(directory)
 }
 
 fn entry_of(holder: &RoleHolder) -> DirectoryEntry {

@@ -23,6 +23,7 @@ pub(crate) struct GroupForm {
     pub parent_path: String,
     pub name: String,
     pub label: Option<String>,
+    pub keep_apart: Option<bool>,
     pub policies: Option<Vec<ResourcePolicy>>,
     /// Refuses the request if the group exists.
     pub create_only: bool,
@@ -55,6 +56,7 @@ pub(crate) async fn save(
         }
         group.name.clone_from(&form.name);
         group.label = form.label.clone().unwrap_or(group.label);
+        group.keep_apart = form.keep_apart.unwrap_or(group.keep_apart);
         check_label(&group.label, "displayName")?;
         viewer.set_policies(&Visibility::of_group(&group), policies, &mut group.policies)?;
         let put = PutUserGroup { changed_at_was: group.changed_at, group: Some(group) };

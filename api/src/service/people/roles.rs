@@ -32,6 +32,7 @@ pub(crate) struct RoleForm {
     pub auto_applies: Option<Vec<UserProfile>>,
     pub duties: Option<BTreeSet<Duty>>,
     pub force_override: Option<bool>,
+    pub keep_apart: Option<bool>,
     pub policies: Option<Vec<ResourcePolicy>>,
 }
 
@@ -71,6 +72,8 @@ fn plan(viewer: &Viewer, form: &RoleForm, now_micros: u64) -> Result<Option<What
         role.duties = duties.iter().map(|duty| i32::from(*duty)).collect();
         require(role.duties == was.duties || viewer.is_admin(), "Duties")?;
     }
+    role.keep_apart = form.keep_apart.unwrap_or(role.keep_apart);
+    require(role.keep_apart == was.keep_apart || viewer.is_admin(), "KeepApart")?;
     require(role.label == was.label || viewer.is_admin() || edits_team(viewer, &was), "Label")?;
     check_label(&role.label, "Label")?;
     if role.label.trim().is_empty() {

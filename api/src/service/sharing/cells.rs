@@ -75,7 +75,7 @@ pub(crate) async fn put(
     let proof = authorize(caller, delegation::cell_operation(caller, was, &cell)?)?;
     cell.check_save(caller, was, revision)?;
     let added = widened(was, &cell.members);
-    check_members(caller, &cell, &added)?;
+    check_members(caller, was, &cell, &added)?;
     if was.is_none() && request.with_empty_root {
         let root = create_root(caller, &cell.record.label).await?;
         add_root(&mut cell.record.roots, root);
@@ -248,8 +248,13 @@ pub(super) fn widened(was: Option<&Share>, members: &Members) -> Members {
     widened
 }
 
-fn check_members(caller: &Caller, cell: &Share, added: &Members) -> Result<(), Failure> {
-    match refused_members(caller, cell, added)?.into_iter().next() {
+fn check_members(
+    caller: &Caller,
+    was: Option<&Share>,
+    cell: &Share,
+    added: &Members,
+) -> Result<(), Failure> {
+    match refused_members(caller, was, cell, added)?.into_iter().next() {
         Some(refused) => Err(refused.failure.at(&refused.label)),
         None => Ok(()),
     }
@@ -257,6 +262,7 @@ fn check_members(caller: &Caller, cell: &Share, added: &Members) -> Result<(), F
 
 fn refused_members(
     caller: &Caller,
+    was: Option<&Share>,
     cell: &Share,
     added: &Members,
 ) -> Result<Vec<RefusedMember>, Failure> {
@@ -264,7 +270,13 @@ fn refused_members(
     let viewer = viewer(caller)?;
     let mut refused = Vec::new();
     for (role, rights) in added {
-        let holder = viewer.holder(*role)?;
+        // Being kept apart from a member does not freeze that member's rights.
+        let is_member = was.and_then(|was| was.members.get(role)).is_some_and(|had| *had != 0);
+        let holder = if is_member && viewer.is_apart_from(*role)? {
+            viewer.view.role_holder(*role)?
+        } else {
+            viewer.holder(*role)?
+        };
         let failure = match &holder {
             None => Failure::not_found("a member"),
             Some(RoleHolder::User(user)) if *rights != 0 && is_kept_out(caller, cell, user)? => {
@@ -323,7 +335,7 @@ pub(crate) async fn change_members(
     changed.extend(remove.iter().map(|role| (*role, 0)));
     let delegated = delegation::as_manager(caller, cell, &changed)?;
     let proof = authorize(caller, delegated.unwrap_or_else(|| operation(cell.id())))?;
-    check_members(caller, cell, &added)?;
+    check_members(caller, Some(cell), cell, &added)?;
     let viewer = viewer(caller)?;
     // Only a person can be excluded from a group that is a member.
     for role in remove.iter().filter(|role| !cell.members.contains_key(role)) {
@@ -360,7 +372,7 @@ pub(crate) async fn preview(
 ) -> Result<CellPreview, Failure> {
     let mut cell = draft(caller, was, request).await?;
     let _may_change = authorize(caller, delegation::cell_operation(caller, was, &cell)?)?;
-    let refused = refused_members(caller, &cell, &widened(was, &cell.members))?;
+    let refused = refused_members(caller, was, &cell, &widened(was, &cell.members))?;
     for member in &refused {
         cell.members.remove(&member.role);
     }

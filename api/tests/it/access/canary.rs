@@ -34,8 +34,20 @@ async fn plant(office: &Office) -> (String, String) {
     (cell, other.slug)
 }
 
+/// A part of the list of requests.
+#[derive(Clone, Copy)]
+pub(super) enum Section {
+    Entries,
+    People,
+}
+
 /// Sends every request of the list about one entry, and returns each line with its answer.
-async fn probe(office: &Office, who: &Person, path: &str, id: &str) -> Vec<(&'static str, String)> {
+pub(super) async fn probe(
+    office: &Office,
+    who: &Person,
+    path: &str,
+    id: &str,
+) -> Vec<(&'static str, String)> {
     let (slug, below) = path.split_once('/').unwrap_or((path, ""));
     let feed =
         office.node.call_as(who, "GET", "/a/changes?workspace=common-files", Value::Null).await;
@@ -50,10 +62,27 @@ async fn probe(office: &Office, who: &Person, path: &str, id: &str) -> Vec<(&'st
         ("{now}", &now),
         ("{position}", &position),
     ];
+    let mut answers = send_all(office, who, Section::Entries, &values).await;
+    for (_, answer) in &mut answers {
+        *answer = answer.replace(&now, "");
+    }
+    answers
+}
+
+/// Sends the requests of a section with these values, and returns each line with its answer.
+pub(super) async fn send_all(
+    office: &Office,
+    who: &Person,
+    section: Section,
+    values: &[(&str, &str)],
+) -> Vec<(&'static str, String)> {
+    let (entries, people) = include_str!("canary.txt").split_once("# People").expect("two parts");
+    let lines = match section {
+        Section::Entries => entries.lines(),
+        Section::People => people.lines(),
+    };
     let mut answers = Vec::new();
-    for line in
-        include_str!("canary.txt").lines().filter(|line| line.starts_with(char::is_uppercase))
-    {
+    for line in lines.filter(|line| line.starts_with(char::is_uppercase)) {
         let filled =
             values.iter().fold(line.to_owned(), |line, (name, value)| line.replace(name, value));
         let mut words = filled.splitn(3, ' ');
@@ -65,7 +94,7 @@ async fn probe(office: &Office, who: &Person, path: &str, id: &str) -> Vec<(&'st
             answer.text()
         );
         // The time and the request's id are the only things in which two answers may differ.
-        let text = answer.text().replace(&now, "").replace(answer.header("x-request-id"), "");
+        let text = answer.text().replace(answer.header("x-request-id"), "");
         let timeless = text.split("\"Now\":").next().unwrap_or_default();
         answers.push((line, format!("{} {timeless}", answer.status)));
     }

@@ -124,6 +124,16 @@ impl RoleHolder {
         }
     }
 
+    /// Returns true for a user group or role whose members see only each other.
+    #[must_use]
+    pub fn keeps_apart(&self) -> bool {
+        match self {
+            Self::User(_) => false,
+            Self::Group(group) => group.keep_apart,
+            Self::Role(role) => role.keep_apart,
+        }
+    }
+
     /// Returns true for a team.
     #[must_use]
     pub fn is_team(&self) -> bool {

@@ -6,9 +6,16 @@
 //! - Some rows are computed instead of stored: those for administrators, for a user's access to
 //!   their own account, for an owner and for the members of a cell. They cannot be removed, and
 //!   they follow a change of owner or members.
+//! - A user who is kept apart gains nothing from a row for everybody, unless the object is in one
+//!   of their circles. Computed rows, and rows that name them, still count.
+
+mod circles;
+
+use std::sync::Arc;
 
 use skep_placement::ids::RecordId;
 
+use self::circles::Circles;
 use super::limits;
 use super::people::{
     ROOT_GROUP, RoleHolder, optional_id, parse_role, profile_named, profile_of, role_text,
@@ -68,6 +75,8 @@ pub struct Subjects {
     /// The user's request. If it is `None`, conditions cannot be evaluated, so a row with
     /// conditions applies if it denies and is ignored if it allows.
     pub facts: Option<Facts>,
+    /// `None` unless the user is kept apart.
+    circles: Option<Arc<Circles>>,
 }
 
 impl Subjects {
@@ -77,16 +86,36 @@ impl Subjects {
     /// [`StateError`] if the state cannot be read.
     pub fn of(view: &SystemView, user: &UserRecord) -> Result<Self, StateError> {
         let owner = optional_id(&user.owner).map(|owner| view.user(owner)).transpose()?.flatten();
-        let of_owner = owner.map(|owner| Self::without_owners(view, &owner)).transpose()?;
-        Ok(Self { of_owner: of_owner.map(Box::new), ..Self::without_owners(view, user)? })
+        let of_owner = owner.map(|owner| Self::with_owner(view, &owner, None)).transpose()?;
+        Self::with_owner(view, user, of_owner.map(Box::new))
     }
 
-    fn without_owners(view: &SystemView, user: &UserRecord) -> Result<Self, StateError> {
+    fn with_owner(
+        view: &SystemView,
+        user: &UserRecord,
+        of_owner: Option<Box<Self>>,
+    ) -> Result<Self, StateError> {
         let id = super::read::stored_id(&user.id, "a user id")?;
         let mut roles = view.roles_of(user)?;
+        let inherited = of_owner.as_deref().map(Self::circles).unwrap_or_default();
+        let circles = Circles::of(view, user, &roles, inherited)?.map(Arc::new);
         roles.extend(view.teams_of(id)?);
         let owner = optional_id(&user.owner);
-        Ok(Self { user: id, profile: profile_of(user), owner, of_owner: None, roles, facts: None })
+        Ok(Self {
+            user: id,
+            profile: profile_of(user),
+            owner,
+            of_owner,
+            roles,
+            facts: None,
+            circles,
+        })
+    }
+
+    /// Returns the roles and user groups that keep the user apart. Most users have none.
+    #[must_use]
+    pub fn circles(&self) -> &[RecordId] {
+        self.circles.as_ref().map(|circles| circles.ids.as_slice()).unwrap_or_default()
     }
 
     /// Returns true for an administrator.
@@ -159,6 +188,8 @@ pub struct Visibility {
     locked: usize,
     /// The id of the object, if it is a user.
     itself: Option<RecordId>,
+    /// See [`Visibility::anchors`].
+    anchors: Vec<RecordId>,
 }
 
 impl Visibility {
@@ -167,7 +198,7 @@ impl Visibility {
     pub fn of_user(user: &UserRecord) -> Self {
         let (itself, owner) = (optional_id(&user.id), optional_id(&user.owner));
         let own = format!("user:{}", itself.unwrap_or_default());
-        let rules = Self { itself, ..Self::new(owner) };
+        let rules = Self { itself, ..Self::new(owner) }.anchored(itself);
         match owner {
             None => rules.lock(&own, &["WRITE"]).stored(&user.policies, Some(COLLEAGUES)),
             Some(owner) => rules
@@ -181,14 +212,16 @@ impl Visibility {
     /// Returns the rules of a user group.
     #[must_use]
     pub fn of_group(group: &UserGroupRecord) -> Self {
-        Self::new(None).stored(&group.policies, Some(COLLEAGUES))
+        let path = group.above.iter().chain([&group.id]).filter_map(|id| optional_id(id));
+        Self::new(None).anchored(path).stored(&group.policies, Some(COLLEAGUES))
     }
 
     /// Returns the rules of a role or a team.
     #[must_use]
     pub fn of_role(role: &RoleRecord) -> Self {
         let members = optional_id(&role.id).filter(|_| role.is_team).map(|id| format!("role:{id}"));
-        Self::owned_by(optional_id(&role.owner)).stored(&role.policies, members.as_deref())
+        let rules = Self::owned_by(optional_id(&role.owner)).anchored(optional_id(&role.id));
+        rules.stored(&role.policies, members.as_deref())
     }
 
     /// Returns the rules of a user, a user group, a role or a team.
@@ -218,10 +251,33 @@ impl Visibility {
         let is_itself = self.itself == Some(subjects.user);
         let is_owner = self.owner == Some(subjects.user);
         let counts = |row: &&ResourcePolicy| row.allow || !(is_itself || is_owner);
+        let is_outside = self.is_outside(subjects);
+        let reaches = |row: &&ResourcePolicy| {
+            !(is_outside && row.allow && named_in(row).is_none()) || self.is_locked(row)
+        };
         subjects.is_admin()
             || (is_itself && action == ObjectAction::Read)
             || (is_owner && action == ObjectAction::EditRules)
-            || may(self.rows.iter().filter(counts), subjects, action)
+            || may(self.rows.iter().filter(counts).filter(reaches), subjects, action)
+    }
+
+    /// Returns true if the object is hidden from a user, and is outside the circles that keep that
+    /// user apart.
+    #[must_use]
+    pub fn is_apart_from(&self, subjects: &Subjects) -> bool {
+        self.is_outside(subjects) && !self.allows(subjects, ObjectAction::Read)
+    }
+
+    /// Returns the object, its owner and the user groups above it. The object is in a circle if one
+    /// of them is that circle, or a member of it.
+    #[must_use]
+    pub fn anchors(&self) -> &[RecordId] {
+        &self.anchors
+    }
+
+    /// Iterates over the users and roles to whom a row allows something by name.
+    pub fn named(&self) -> impl Iterator<Item = RecordId> {
+        self.rows.iter().filter(|row| row.allow).filter_map(named_in)
     }
 
     /// Returns true for the owner and for administrators. No row can give their powers to anyone
@@ -244,7 +300,19 @@ impl Visibility {
     }
 
     fn new(owner: Option<RecordId>) -> Self {
-        Self { owner, rows: Vec::new(), locked: 0, itself: None }.lock(ADMINISTRATORS, &["WRITE"])
+        let anchors = Vec::from_iter(owner);
+        Self { owner, rows: Vec::new(), locked: 0, itself: None, anchors }
+            .lock(ADMINISTRATORS, &["WRITE"])
+    }
+
+    fn anchored(mut self, anchors: impl IntoIterator<Item = RecordId>) -> Self {
+        self.anchors.extend(anchors);
+        self
+    }
+
+    fn is_outside(&self, subjects: &Subjects) -> bool {
+        let Some(circles) = &subjects.circles else { return false };
+        !self.anchors.iter().any(|anchor| circles.include(*anchor))
     }
 
     fn owned_by(owner: Option<RecordId>) -> Self {
@@ -293,6 +361,11 @@ pub(crate) fn check(rows: &[ResourcePolicy]) -> Result<(), Stop> {
         text(&row.conditions_json, "conditions of a policy", limits::PATTERN_BYTES_MAX)?;
         text(&row.action, "action of a policy", limits::NAME_BYTES_MAX)
     })
+}
+
+/// Returns the user or role that a row names, or `None` if it is for a profile or for everybody.
+fn named_in(row: &ResourcePolicy) -> Option<RecordId> {
+    parse_role(row.subject.split_once(':')?.1).filter(|role| *role != ROOT_GROUP)
 }
 
 fn allow(subject: &str, action: &str) -> ResourcePolicy {

@@ -356,6 +356,23 @@ async fn a_role_follows_its_group_unless_an_administrator_chose_its_label() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_group_of_the_directory_stays_kept_apart() {
+    let Some(office) = Office::start().await else { return };
+    let Office { node, directory } = &office;
+    directory.add_group("design", &["bob", "cy"]).await;
+    office.sync().await;
+    let role = format!("/a/role/{}", office.role_id("design").await);
+    call(node, "PUT", &role, json!({"KeepApart": true})).await;
+    directory.rename("design", "product").await;
+    office.sync().await;
+    assert_eq!(call(node, "GET", &role, Value::Null).await["Label"], "product");
+    let as_bob = json!({"ResourcePolicyQuery": {"Type": "USER", "UserId": "bob"}});
+    let seen = call(node, "POST", "/a/user", as_bob).await;
+    assert_eq!(column(&seen["Users"], "/Login"), ["bob", "cy"]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_active_directory_counts_only_security_groups() {
     let node = Node::start().await;
     let mut settings =

@@ -36,6 +36,7 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutRole) -> Resul
             rights_revision::raise(transaction);
         }
         Some(was) if was.duties != role.duties => rights_revision::raise(transaction),
+        Some(was) if was.keep_apart != role.keep_apart => rights_revision::raise(transaction),
         Some(_) => {}
     }
     apply_to_profiles(transaction, role)?;
@@ -108,6 +109,9 @@ fn check(role: &RoleRecord) -> Result<(), Stop> {
     text(&role.label, "label", limits::NAME_BYTES_MAX)?;
     if role.is_team && (role.force_override || !role.auto_applies.is_empty()) {
         return Err(invalid("a team neither applies automatically nor overrides other roles"));
+    }
+    if role.is_team && role.keep_apart {
+        return Err(invalid("members can leave a team, so it cannot keep them apart"));
     }
     if !role.is_team && !role.owner.is_empty() {
         return Err(invalid("only a team has an owner"));

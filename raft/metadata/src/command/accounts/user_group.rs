@@ -31,7 +31,7 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutUserGroup) -> 
     resource_policy::check(&group.policies)?;
     if let Some(was) = was {
         transaction.delete(&by_name(&was));
-        if was.policies != group.policies {
+        if was.policies != group.policies || was.keep_apart != group.keep_apart {
             rights_revision::raise(transaction);
         }
         group.above = was.above;
