@@ -65,6 +65,12 @@ fn groups_roles_and_teams(operator: &Operator) {
     ] {
         operator.run(line);
     }
+    for (kind, name) in [("group", "/staff"), ("role", "Auditors")] {
+        for (flag, expected) in [("", true), (" --off", false)] {
+            operator.run(&format!("{kind} keep-apart {name}{flag}"));
+            assert_eq!(operator.json(&format!("{kind} list"))[0]["KeepApart"], expected, "{kind}");
+        }
+    }
     operator.shows("group list", &["/staff/sales"]);
     operator.shows("group members /staff", &["bob", "standard"]);
     operator.shows("user show bob", &["/staff/sales", "Auditors", "Design"]);

@@ -14,8 +14,12 @@ Examples:
   skep user move alice /staff --config /etc/skep/skep.toml
   skep group members /staff --json --config /etc/skep/skep.toml";
 
-const COLUMNS: [Column; 3] =
-    [("path", "/FullPath", text), ("name", "/Attributes/displayName", text), ("id", "/Uuid", text)];
+const COLUMNS: [Column; 4] = [
+    ("path", "/FullPath", text),
+    ("name", "/Attributes/displayName", text),
+    ("id", "/Uuid", text),
+    ("kept apart", "/KeepApart", text),
+];
 
 /// Lists, creates or deletes user groups.
 #[derive(Debug, Args)]
@@ -42,6 +46,14 @@ enum GroupCommand {
     Create(NamedGroup),
     /// Lists the users of a group and of the groups below it.
     Members(NamedGroup),
+    /// Lets the group's members see only each other. Workspaces stay as open as they are.
+    KeepApart {
+        #[command(flatten)]
+        group: NamedGroup,
+        /// Lets them see everybody again.
+        #[arg(long)]
+        off: bool,
+    },
     /// Deletes an empty user group.
     Delete(NamedGroup),
 }
@@ -57,6 +69,15 @@ pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
         }
         GroupCommand::Members(NamedGroup { target, path }) => {
             target.list(&members(target, path)?, &USER_COLUMNS, "no member");
+        }
+        GroupCommand::KeepApart { group: NamedGroup { target, path }, off } => {
+            let (parent, name) = path.rsplit_once('/').unwrap_or_default();
+            let id = id_of(target, path)?;
+            let group =
+                json!({"IsGroup": true, "Uuid": id, "GroupPath": parent, "KeepApart": !off});
+            let state = if *off { "no longer" } else { "now" };
+            let done = format!("group {path} is {state} kept apart");
+            target.change(&format!("PUT /a/user/{}", encoded(name)), &group, &done)?;
         }
         GroupCommand::Delete(NamedGroup { target, path }) => {
             let names: Vec<_> = path.split('/').map(encoded).collect();

@@ -18,11 +18,12 @@ Examples:
   skep team create Design --owner alice --config /etc/skep/skep.toml
   skep team add Design bob --config /etc/skep/skep.toml";
 
-const COLUMNS: [Column; 4] = [
+const COLUMNS: [Column; 5] = [
     ("name", "/Label", text),
     ("id", "/Uuid", text),
     ("applies to", "/AutoApplies", text),
     ("overrides", "/ForceOverride", text),
+    ("kept apart", "/KeepApart", text),
 ];
 
 /// Manages roles, which administrators give to users.
@@ -70,6 +71,14 @@ enum RoleCommand {
         #[arg(long)]
         force_override: bool,
     },
+    /// Lets the role's members see only each other. Workspaces stay as open as they are.
+    KeepApart {
+        #[command(flatten)]
+        role: NamedRole,
+        /// Lets them see everybody again.
+        #[arg(long)]
+        off: bool,
+    },
     #[command(flatten)]
     Existing(MembersCommand),
 }
@@ -114,6 +123,12 @@ pub(in crate::cli) fn run_role(arguments: &RoleArguments) -> Result<(), CliError
         RoleCommand::Create { role, applies_to, force_override } => {
             let fields = json!({"AutoApplies": applies_to, "ForceOverride": force_override});
             RoleKind::Role.create(&role.target, &role.name, fields)
+        }
+        RoleCommand::KeepApart { role: NamedRole { target, name }, off } => {
+            let call = format!("PUT /a/role/{}", RoleKind::Role.id_of(target, name)?);
+            let state = if *off { "no longer" } else { "now" };
+            let done = format!("role {name} is {state} kept apart");
+            target.change(&call, &json!({"KeepApart": !off}), &done)
         }
         RoleCommand::Existing(command) => RoleKind::Role.run(command),
     }
