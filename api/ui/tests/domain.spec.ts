@@ -1,6 +1,7 @@
 // Sign-in through Samba as a domain controller, and Keycloak. Each test builds on the one before.
 import { writeFileSync } from 'node:fs';
 import type { Page } from '@playwright/test';
+import type { Schema } from '../src/core/schema';
 import { Cluster } from './support/cluster';
 import { accountOf, connector, davStatus, sparePort } from './support/connectors';
 import { expect, signIn, test } from './support/fixture';
@@ -46,6 +47,13 @@ test('the people of a domain sign in with their passwords @long', async ({ admin
   for (const login of ['SKEP\\Ana', 'bob@skep.test', 'İpek'.toLowerCase()])
     expect(await davStatus(login, PASSWORD), login).toBe(207);
   expect(await connector('test', 'office', '--login', 'İpek')).toContain('Staff');
+
+  const ana = (await admin.call('GET', '/a/user/ana')) as Schema<'idmUser'>;
+  const design = ana.Roles!.find(({ Label }) => Label === 'Design')!;
+  await admin.call('PUT', `/a/role/${design.Uuid}`, { KeepApart: true });
+  await connector('sync', 'office');
+  const asAna = { ResourcePolicyQuery: { Type: 'USER', UserId: 'ana' } };
+  expect(await admin.call('POST', '/a/user', asAna)).toMatchObject({ Users: [{ Login: 'ana' }] });
 
   samba.tool('domain', 'passwordsettings', 'set', '--account-lockout-threshold=3');
   for (let round = 0; round < 4; round++) expect(await davStatus('bob', 'an old one')).toBe(401);

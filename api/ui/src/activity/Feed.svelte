@@ -9,7 +9,7 @@
   import { labelOf, parentOf } from '../files/item';
   import { t } from '../language/language';
   import { activityText } from '../language/server';
-  import { visitorOf } from '../people/names.svelte';
+  import { translatedName, visitorOf } from '../people/names.svelte';
   import Avatar from '../ui/Avatar.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import { grouped, type Activity } from './groups';
@@ -41,7 +41,9 @@
     type === 'Link' ? '/links' : href.includes('/') ? itemUrl(href) : folderUrl(href);
 
   const nameOf = ({ id, name }: Activity['actor']) =>
-    id ? name : name.replace(/^Visitor of the link (.*)/s, (_, link) => visitorOf(link));
+    id
+      ? name
+      : translatedName(name).replace(/^Visitor of the link (.*)/s, (_, link) => visitorOf(link));
 </script>
 
 {#snippet when(time: string)}<span class="detail">

@@ -36,7 +36,9 @@
       type="WORKSPACE"
       {id}
       changes={recent.value?.Changes}
-      members={Object.values(card.value?.ACLs ?? {}).sort((a, b) => a.GrantedAt - b.GrantedAt)}
+      members={Object.values(card.value?.ACLs ?? {})
+        .filter(({ Label }) => Label)
+        .sort((a, b) => a.GrantedAt - b.GrantedAt)}
       prompt={t`Message ${workspace.label}`}
       empty={t`Say hello. Type @ to notify somebody.`}
       onattach={folder ? (files) => attach(files, { cell: id, folder }) : undefined}

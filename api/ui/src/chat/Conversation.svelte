@@ -5,6 +5,7 @@
   import { session } from '../core/session.svelte';
   import type { Change } from '../files/time/history.svelte';
   import { t } from '../language/language';
+  import { translatedName } from '../people/names.svelte';
   import Avatar from '../ui/Avatar.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Problem from '../ui/Problem.svelte';
@@ -121,7 +122,7 @@
       {t`Show older messages`}
     </button>{:else if room.hasOlder === false}{@render eventsAfter(-1)}{/if}
   {#each room.messages as message, index (message.Uuid)}
-    {const name = $derived(message.Info.AuthorName || message.Author)}
+    {const name = $derived(translatedName(message.Info.AuthorName || message.Author))}
     {const path = $derived(attachedPath(message.Message))}
     {#if dateOf(message) !== dateOf(room.messages[index - 1])}<span class="day">
         {dayOf(message)}

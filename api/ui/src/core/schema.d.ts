@@ -435,6 +435,7 @@ export interface components {
             ForceOverride: boolean;
             GroupRole: boolean;
             IsTeam: boolean;
+            KeepApart: boolean;
             Label: string;
             LastUpdated: number;
             Policies?: components["schemas"]["serviceResourcePolicy"][];
@@ -452,6 +453,7 @@ export interface components {
             GroupLabel?: string;
             GroupPath: string;
             IsGroup: boolean;
+            KeepApart?: boolean | null;
             Login?: string;
             Policies?: components["schemas"]["serviceResourcePolicy"][];
             PoliciesContextEditable: boolean;

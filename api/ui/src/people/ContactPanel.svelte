@@ -140,7 +140,7 @@
             {#each list as party (party.Uuid)}<li><PartyName {party} withLogin /></li>{:else}<li
                 class="soft"
               >
-                {t`Nobody yet.`}
+                {contact.CanEdit ? t`Nobody yet.` : t`Nobody whom you can see.`}
               </li>{/each}
           </ul>{/snippet}
       </Loaded>

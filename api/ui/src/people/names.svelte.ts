@@ -21,9 +21,14 @@ export const isVisitor = (login: string) => /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]
 export const visitorOf = (link?: string) =>
   link ? t`Visitor of the link ${link}` : t`Visitor of a public link`;
 
+/** The server sends this in place of a person from whom the caller is kept apart. */
+const SOMEBODY = 'Somebody';
+export const translatedName = (name: string) => (name === SOMEBODY ? t`Somebody` : name);
+
 /** Returns the login until the name has arrived, and also if the person is hidden or deleted. */
 export function displayNameOf(login: string) {
   if (login === session.user.login) return session.user.name;
+  if (login === SOMEBODY) return translatedName(login);
   if (login && !asked.has(login)) {
     asked.add(login);
     void untrack(() => lookUp(login));

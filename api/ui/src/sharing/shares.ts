@@ -50,7 +50,7 @@ export async function listShares(
 export const membersOf = (cell: Cell): Member[] =>
   Object.values(cell.ACLs).map((row) => ({
     Uuid: row.RoleId,
-    Label: row.Label,
+    Label: row.Label || t`Name hidden`,
     Login: (row.User as { Login: string } | undefined)?.Login,
     Kind: row.External ? 'external' : row.IsUserRole ? 'person' : row.Group ? 'group' : 'team',
     canEdit: row.Actions.some(({ Name }) => Name === 'write'),

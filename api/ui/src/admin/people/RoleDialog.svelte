@@ -9,6 +9,7 @@
   import { refuseIfChanged } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import DutiesField from './DutiesField.svelte';
+  import KeepApartField from './KeepApartField.svelte';
 
   let { role, onclose }: { role?: Role; onclose: () => void } = $props();
 
@@ -16,6 +17,7 @@
   const formOf = (role?: Role) => ({
     Label: role?.Label ?? '',
     Duties: role?.Duties ?? [],
+    KeepApart: role?.KeepApart ?? false,
     AutoApplies: role?.AutoApplies ?? [],
     ForceOverride: role?.ForceOverride ?? false,
   });
@@ -36,6 +38,7 @@
 >
   <TextField label={t`Name`} required bind:value={form.Label} />
   <DutiesField bind:value={form.Duties} />
+  <KeepApartField bind:checked={form.KeepApart} />
   <Checkboxes
     label={t`Everyone with these profiles has it`}
     options={PROFILES}

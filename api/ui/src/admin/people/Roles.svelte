@@ -11,17 +11,18 @@
   import Table from '../../ui/Table.svelte';
   import { skep } from '../calls';
   import { asking, editing } from '../menu';
-  import { listGroups } from './accounts';
+  import { findGroups, type Group } from './accounts';
   import { DUTY_NAMES } from './duties';
   import GroupDialog from './GroupDialog.svelte';
   import RoleDialog from './RoleDialog.svelte';
 
-  const groups = liveResource(listGroups);
+  const groups = liveResource(findGroups);
   const roles = liveResource(listRoles);
 
-  const groupMenu = (name: string) => ({
+  const groupMenu = (group: Group, name = group.FullPath) => ({
     name,
     entries: [
+      editing(() => openDialog(GroupDialog, { parent: group.GroupPath, group })),
       {
         label: t`New group inside`,
         icon: 'plus',
@@ -52,6 +53,10 @@
   });
 </script>
 
+{#snippet apart(isApart?: boolean | null)}
+  {#if isApart}<span class="soft small">{t`kept apart`}</span>{/if}
+{/snippet}
+
 <Screen
   title={t`Groups and roles`}
   subtitle={t`A person is in one group and can have many roles. Both can be given access to workspaces.`}
@@ -75,10 +80,12 @@
           menu={groupMenu}
           empty={t`There are no groups yet.`}
         >
-          {#snippet cells(path)}{const start = $derived(path.lastIndexOf('/') + 1)}<td>
+          {#snippet cells({ FullPath: path, KeepApart })}
+            {const start = $derived(path.lastIndexOf('/') + 1)}<td>
               <span class="soft">{path.slice(1, start)}</span><b class="strong">
                 {path.slice(start)}
               </b>
+              {@render apart(KeepApart)}
             </td>{/snippet}
         </Table>
       {/snippet}
@@ -95,7 +102,10 @@
           menu={roleMenu}
           empty={t`There are no roles yet.`}
         >
-          {#snippet cells(role)}<td class="strong">{role.Label}</td><td>
+          {#snippet cells(role)}<td>
+              <b class="strong">{role.Label}</b>
+              {@render apart(role.KeepApart)}
+            </td><td>
               {formatList(role.Duties?.map((duty) => DUTY_NAMES[duty]) ?? []) || '–'}
             </td><td>
               {formatList(role.AutoApplies.map((profile) => PROFILES[profile] ?? profile)) || '–'}

@@ -22,15 +22,20 @@ export function findPeople(text: string, Offset: number, signal: AbortSignal) {
   return debounced<UserPage>('/a/user', { Queries, Offset, Limit: PAGE_SIZE }, signal);
 }
 
-/** Returns the paths of all groups below the root, each after its parent. */
-export async function listGroups(signal: AbortSignal) {
+export type Group = Schema<'idmUser'> & { FullPath: string };
+
+/** Returns all groups below the root, each after its parent. */
+export async function findGroups(signal: AbortSignal) {
   const { Groups } = await query<Schema<'restUsersCollection'>>(
     '/a/user',
     { Queries: [{ NodeType: 'GROUP' }] },
     { signal },
   );
-  return Groups.map((group) => group.FullPath!).sort();
+  return (Groups as Group[]).sort((a, b) => (a.FullPath < b.FullPath ? -1 : 1));
 }
+
+export const listGroups = async (signal: AbortSignal) =>
+  (await findGroups(signal)).map(({ FullPath }) => FullPath);
 
 export const groupOptions = (paths: string[]) =>
   Object.fromEntries(['/', ...paths].map((path) => [path, path.slice(1) || t`None`]));

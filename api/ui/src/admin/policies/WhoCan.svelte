@@ -116,7 +116,8 @@
                     </span>
                   </span>
                 </li>
-              {:else}<li>{t`Nobody can.`}</li>{/each}
+              {:else}{#if !found.Hidden}<li>{t`Nobody can.`}</li>{/if}{/each}
+              {#if found.Hidden}<li>{t`Others whom you can’t see`}</li>{/if}
             </ul>
             {#if found.Truncated}<p class="note is-warn">
                 {t`There are too many people to name, so only groups are listed.`}

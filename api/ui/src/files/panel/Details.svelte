@@ -6,6 +6,7 @@
   import type { Schema } from '../../core/schema';
   import { workspaceOf } from '../../core/session.svelte';
   import { t } from '../../language/language';
+  import { translatedName } from '../../people/names.svelte';
   import Icon from '../../ui/Icon.svelte';
   import Problem from '../../ui/Problem.svelte';
   import { noteOf, pathInTime, splitTags, tagsOf, type Item } from '../item';
@@ -66,7 +67,9 @@
 </dl>
 {#each locks.value?.Locks ?? [] as lock (lock)}
   <p class="note">
-    <Icon name="lock" />{t`Locked by ${lock.Owner} since ${formatMoment(Number(lock.TakenAt))}`}
+    <Icon
+      name="lock"
+    />{t`Locked by ${translatedName(lock.Owner)} since ${formatMoment(Number(lock.TakenAt))}`}
   </p>
 {/each}
 {#await import('../fields/library') then { ItemFields }}
