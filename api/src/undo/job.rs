@@ -55,6 +55,8 @@ struct UndoRun<'a> {
     page_changes: u32,
     /// The number of failed attempts at the next entry.
     tries: u32,
+    /// The page at the cursor whose batch has an unknown outcome.
+    in_doubt: Option<UndoPage>,
 }
 
 impl<'a> UndoRun<'a> {
@@ -74,6 +76,7 @@ impl<'a> UndoRun<'a> {
             checkpoint,
             page_changes: limits::PAGE_CHANGES,
             tries: 0,
+            in_doubt: None,
         })
     }
 
@@ -140,6 +143,12 @@ impl<'a> UndoRun<'a> {
         if self.workspaces.is_stale(&view, &who)? {
             self.workspaces = UndoWorkspaces::find(&view, &who, &self.parameters.selection)?;
             return Ok(());
+        }
+        if let Some(earlier) = self.in_doubt.take_if(|earlier| was_applied(earlier, &page)) {
+            for step in &earlier.steps {
+                let path = self.workspaces.shown(datasource, step.path.as_ref());
+                self.checkpoint.tally.add_step(step, path);
+            }
         }
         if !page.steps.is_empty() {
             if !self.parameters.dry_run && !self.parameters.even_if_frozen {
@@ -221,7 +230,10 @@ impl<'a> UndoRun<'a> {
         failure: Failure,
     ) -> Result<bool, Failure> {
         match failure.code {
-            ErrorCode::Unknown if self.tries < JOB_TRIES => self.tries += 1,
+            ErrorCode::Unknown if self.tries < JOB_TRIES => {
+                self.tries += 1;
+                self.in_doubt.get_or_insert_with(|| page.clone());
+            }
             ErrorCode::Unknown
             | ErrorCode::Unauthorized
             | ErrorCode::IntoShares
@@ -273,6 +285,7 @@ impl<'a> UndoRun<'a> {
         checkpoint.datasource += u64::from(page.next.is_none());
         self.page_changes = (2 * self.page_changes).min(limits::PAGE_CHANGES);
         self.tries = 0;
+        self.in_doubt = None;
         self.show();
     }
 
@@ -299,6 +312,15 @@ impl<'a> UndoRun<'a> {
         self.running.set_position(JobPosition { undo, ..JobPosition::default() });
         Ok(())
     }
+}
+
+/// Returns true if the plan from the same cursor shows that an earlier page's batch was applied:
+/// its first step has gone, and has not become a conflict. Only the counts depend on this.
+fn was_applied(earlier: &UndoPage, now: &UndoPage) -> bool {
+    earlier.steps.first().is_some_and(|first| {
+        now.steps.iter().all(|step| step != first)
+            && now.skips.iter().all(|skip| skip.path != first.path)
+    })
 }
 
 fn starter(
@@ -345,4 +367,31 @@ fn consent_missing() -> Failure {
     let why = "the undo could give something new readers, through a share or by taking it out of \
                a restricted place; to allow this, send IntoShares, or pass --into-shares";
     Failure::new(ErrorCode::IntoShares, why)
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_metadata::wire::meta::v1::{UndoPage, UndoPath, UndoSkip, UndoStep};
+
+    use super::was_applied;
+
+    fn page(steps: &[&str], skips: &[&str]) -> UndoPage {
+        let path =
+            |name: &str| Some(UndoPath { names: vec![name.to_owned()], ..UndoPath::default() });
+        let step = |name: &&str| UndoStep { path: path(name), ..UndoStep::default() };
+        let skip = |name: &&str| UndoSkip { path: path(name), ..UndoSkip::default() };
+        UndoPage {
+            steps: steps.iter().map(step).collect(),
+            skips: skips.iter().map(skip).collect(),
+            ..UndoPage::default()
+        }
+    }
+
+    #[test]
+    fn a_batch_with_a_lost_answer_counts_only_if_its_steps_have_gone() {
+        let sent = page(&["a", "b"], &["c"]);
+        assert!(was_applied(&sent, &page(&[], &["c"])));
+        assert!(!was_applied(&sent, &page(&["a"], &[])));
+        assert!(!was_applied(&sent, &page(&["b"], &["a", "c"])));
+    }
 }
