@@ -223,3 +223,21 @@ async fn below_level_4_duties_are_refused_and_the_report_works() {
     assert_eq!(asked["Cursor"], Value::Null);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_help_desk_that_is_kept_apart_serves_only_its_own_people() {
+    let Office { node, ana, bob, .. } = Office::with(&[]).await;
+    let (desk, duty) = node.person_on_duty("desk", "help-desk").await;
+    let school = node.role(json!({"Label": "School", "KeepApart": true})).await;
+    node.set_roles(&desk, &[&duty, &school]).await;
+    node.set_roles(&ana, &[&school]).await;
+    for (login, status) in [("ana", 200), ("bob", 404), ("nobody", 404)] {
+        let path = format!("/a/skep/sessions?user={login}");
+        assert_eq!(node.status_as(&desk, "DELETE", &path, Value::Null).await, status, "{login}");
+    }
+    for (who, answer, afterwards) in [(&ana, 200, 401), (&bob, 403, 200)] {
+        assert_eq!(put_user(&node, &desk, &who.login, disabling()).await, answer);
+        assert_eq!(node.status_as(who, "GET", "/a/skep/start", Value::Null).await, afterwards);
+    }
+    node.stop().await;
+}
