@@ -15,6 +15,7 @@ use crate::auth::rights::{ContentAction, PreviewContent, ReadContent, ViewConten
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::archive::Archive;
 use crate::exchange::download::{Disposition, DownloadMode, file_response};
+use crate::exchange::thumbnail::PAGE_COUNT;
 use crate::service::content::{OpenFile, OpenRequest};
 use crate::service::files::tree::{StatRequest, is_folder};
 use crate::service::paths::user_path::UserPath;
@@ -115,18 +116,20 @@ async fn try_thumbnail(visit: &Visit, below: &UserPath) -> Result<Response, Fail
         return Err(not_viewable());
     }
     reading::admit(visit, below, &file.entry.name)?;
-    scaled(visit, file, THUMBNAIL_PIXELS).await
+    scaled(visit, file, THUMBNAIL_PIXELS, None).await
 }
 
 pub(super) async fn scaled(
     visit: &Visit,
     file: OpenFile,
     pixels: u32,
+    page: Option<u32>,
 ) -> Result<Response, Failure> {
     let caller = &visit.caller;
-    let made = caller.app().thumbnails().of(file, pixels, caller.context()).await?;
+    let made = caller.app().thumbnails().of_page(file, pixels, page, caller.context()).await?;
+    let pages = made.pages.map(|pages| [(PAGE_COUNT, pages.to_string())]);
     let headers = [(CONTENT_TYPE, made.media_type), (CACHE_CONTROL, "private, no-cache")];
-    Ok((headers, made.bytes).into_response())
+    Ok((headers, pages, made.bytes).into_response())
 }
 
 pub(super) async fn open<A: ContentAction>(

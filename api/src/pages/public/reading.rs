@@ -5,6 +5,8 @@
 //!   browser shows anyway, unless its owner has chosen otherwise.
 //! - Whatever a reader gets counts as one download of the file.
 
+use std::num::NonZeroU32;
+
 use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
 use http::Uri;
@@ -48,6 +50,7 @@ pub(super) struct ReaderQuery {
     form: ReadAs,
     #[serde(default)]
     encoding: String,
+    page: Option<NonZeroU32>,
 }
 
 impl ReaderQuery {
@@ -98,7 +101,8 @@ pub(super) async fn read(
         }
         ReadAs::Picture => {
             let mut counted = open(visit, below).await?;
-            let picture = content::scaled(visit, file, PREVIEW_PIXELS).await?;
+            let page = query.page.map(NonZeroU32::get);
+            let picture = content::scaled(visit, file, PREVIEW_PIXELS, page).await?;
             counted.prepare_download(0, 0, caller.context()).await?;
             Ok(picture)
         }

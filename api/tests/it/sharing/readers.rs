@@ -59,6 +59,10 @@ async fn a_view_link_shows_documents_as_its_owner_chooses() {
     let office = Office::open().await.with_documents().await;
     let link = office.link(PLANS, json!({"Permissions": ["Preview"]})).await;
     office.expect_reads(&link, 200).await;
+    let first = office.stranger("GET", &link, "/view/scan.tiff?as=picture&page=1").await;
+    assert_eq!(first.header("x-page-count"), "1");
+    let second = office.stranger("GET", &link, "/view/scan.tiff?as=picture&page=2").await;
+    assert_eq!(second.status, 400, "{}", second.text());
     for below in ["/view/b.zip?as=bytes", "/view/a.docx", "/download/a.docx"] {
         assert_eq!(office.stranger("GET", &link, below).await.status, 403, "{below}");
     }
