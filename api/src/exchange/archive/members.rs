@@ -5,12 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_placement::ids::VersionId;
+
 use super::{Archive, DownloadProof};
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::content::unrestored;
-use crate::service::files::tree::{StatRequest, is_folder};
+use crate::service::files::tree::{StatRequest, entry_id, is_folder};
 use crate::service::files::tree_walk::TreeWalk;
 use crate::service::paths::user_path::UserPath;
 
@@ -45,6 +47,10 @@ pub(crate) async fn plan(
         if is_folder(&entry) {
             archive.memory.add_entry(&entry, &[])?;
             subfolders.push((*name, entry));
+        } else if member.reach().is_some() {
+            // A restriction on downloading it would otherwise break the archive half way.
+            let version = VersionId::try_from(entry.version.as_ref()).unwrap_or_default();
+            service.open_listed(member, (entry_id(&entry), version), &context).await?;
         }
     }
     let mut stamps = BTreeMap::new();

@@ -93,9 +93,10 @@ pub(super) async fn send_all(
             "{filled}: {}",
             answer.text()
         );
-        // The time and the request's id are the only things in which two answers may differ.
+        // Two answers may differ only in the time, a sealed ticket and the request's id.
         let text = answer.text().replace(answer.header("x-request-id"), "");
         let timeless = text.split("\"Now\":").next().unwrap_or_default();
+        let timeless = timeless.split("\"Ticket\":").next().unwrap_or_default();
         answers.push((line, format!("{} {timeless}", answer.status)));
     }
     answers
