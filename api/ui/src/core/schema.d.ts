@@ -965,6 +965,7 @@ export interface components {
             Label: string;
             Value: string;
         };
+        skepDuty: "help-desk" | "auditor";
         skepFileSums: {
             Bytes: number;
             Files: number;
@@ -1008,9 +1009,9 @@ export interface components {
             Value: string;
         };
         skepOrganisation: {
-            Accent?: string | null;
-            Language?: string | null;
-            Links?: components["schemas"]["skepOrganisationLink"][] | null;
+            Accent: string | null;
+            Language: string | null;
+            Links: components["schemas"]["skepOrganisationLink"][] | null;
             Logo: string | null;
             Name: string | null;
         };
@@ -1126,26 +1127,13 @@ export interface components {
             Uuid: string;
         };
         skepShareEnding: "no_heir" | "link" | "expired" | "external_owner" | "owner_no_access" | "heir_no_access" | "restricted" | "policy" | "strayed" | "heir_strayed";
+        skepShareKind: "link" | "cell" | "bucket";
         skepSharePerson: {
             Label: string;
             Left?: boolean | null;
             Login: string;
             Uuid: string;
         };
-        skepSharingRules: {
-            ExternalsPerUser: number;
-            ForcePassword: boolean;
-            LinkDaysDefault: number;
-            LinkDaysMax: number;
-            NoCells: boolean;
-            NoLinks: boolean;
-        };
-        skepSilentDatasource: {
-            Name: string;
-            Workspaces: string[];
-        };
-        skepDuty: "help-desk" | "auditor";
-        skepShareKind: "link" | "cell" | "bucket";
         skepShareReport: {
             Cursor?: string | null;
             Shares: components["schemas"]["skepShareRow"][];
@@ -1174,6 +1162,18 @@ export interface components {
             Rights: string[];
             Uuid: string;
         };
+        skepSharingRules: {
+            ExternalsPerUser: number;
+            ForcePassword: boolean;
+            LinkDaysDefault: number;
+            LinkDaysMax: number;
+            NoCells: boolean;
+            NoLinks: boolean;
+        };
+        skepSilentDatasource: {
+            Name: string;
+            Workspaces: string[];
+        };
         skepStart: {
             DisplayName: string;
             Duties?: components["schemas"]["skepDuty"][];
@@ -1186,7 +1186,9 @@ export interface components {
             Nodes: string[];
             Organisation: components["schemas"]["skepOrganisation"];
             QuotaBytes: string;
-            Shades: { [key: string]: string };
+            Shades: {
+                [key: string]: string;
+            };
             Uuid: string;
             Workspaces: components["schemas"]["skepWorkspaceSummary"][];
         };
