@@ -235,7 +235,8 @@ async fn a_help_desk_that_is_kept_apart_serves_only_its_own_people() {
         let path = format!("/a/skep/sessions?user={login}");
         assert_eq!(node.status_as(&desk, "DELETE", &path, Value::Null).await, status, "{login}");
     }
-    for (who, answer, afterwards) in [(&ana, 200, 401), (&bob, 403, 200)] {
+    // For a hidden person the call would create an external user, whose login is taken.
+    for (who, answer, afterwards) in [(&ana, 200, 401), (&bob, 409, 200)] {
         assert_eq!(put_user(&node, &desk, &who.login, disabling()).await, answer);
         assert_eq!(node.status_as(who, "GET", "/a/skep/start", Value::Null).await, afterwards);
     }
