@@ -71,11 +71,6 @@ impl AddressBook {
         known.extend(addresses.into_iter().filter(|(_node, address)| !address.is_empty()));
     }
 
-    /// Forgets the address of a node, which is then no longer dialled.
-    pub(crate) fn forget(&self, node: NodeId) {
-        self.addresses.write().unwrap_or_else(PoisonError::into_inner).remove(&node);
-    }
-
     /// Returns the RPC address of a node as host:port.
     pub fn get(&self, node: NodeId) -> Option<String> {
         self.addresses.read().unwrap_or_else(PoisonError::into_inner).get(&node).cloned()

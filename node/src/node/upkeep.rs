@@ -96,16 +96,7 @@ async fn learn_addresses(
                 let members = nodes.iter().filter(|node| node.state() != meta::NodeState::Removed);
                 let known: Vec<_> =
                     members.map(|node| (NodeId(node.id), node.rpc_address.clone())).collect();
-                for node in nodes {
-                    // A successor refuses each call for the removed node whose address it has.
-                    let is_succeeded = node.state() == meta::NodeState::Removed
-                        && known.iter().any(|(_member, address)| *address == node.rpc_address);
-                    if is_succeeded {
-                        book.forget(NodeId(node.id));
-                    } else {
-                        book.learn([(NodeId(node.id), node.rpc_address)]);
-                    }
-                }
+                book.learn(nodes.into_iter().map(|node| (NodeId(node.id), node.rpc_address)));
                 if !known.is_empty() && known != *published.borrow() {
                     published.send_replace(known);
                 }
