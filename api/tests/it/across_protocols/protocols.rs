@@ -94,20 +94,38 @@ impl<'a> Client<'a> {
         Content::all_in(&answer.text())
     }
 
-    /// Downloads a file directly and in an archive. Returns what either yields.
+    /// Downloads a file directly, in an archive and in a posted selection. Returns what they yield.
     async fn read_by_rest(&self, path: &str, selector: &Selector) -> Vec<Content> {
         let url = format!("/a/skep/files/{path}{}", selector.query());
         let direct = Content::all_in(&self.send(self.request("GET", &url), "").await.text());
-        let archive = match selector {
+        let path = match selector {
             Selector::Version(_) => return direct,
-            Selector::Current => self.archive(path).await,
+            Selector::Current => path.to_owned(),
             Selector::Instant(stamp) => {
-                self.archive(&path.replacen('/', &format!("@{}/", instant::show(*stamp)), 1)).await
+                path.replacen('/', &format!("@{}/", instant::show(*stamp)), 1)
             }
         };
-        let archived = Content::all_in(&archive.text());
+        let archived = Content::all_in(&self.archive(&path).await.text());
+        let selected = self.selection(&path).await.unwrap_or_else(|| direct.clone());
         // If only one of them yields the content, that must not pass for a correct read.
-        if direct == archived { direct } else { [direct, archived].concat().repeat(2) }
+        if direct == archived && direct == selected {
+            direct
+        } else {
+            [direct, archived, selected].concat().repeat(2)
+        }
+    }
+
+    /// Returns what a selection of one name yields, or `None` if its folder gives no ticket.
+    async fn selection(&self, path: &str) -> Option<Vec<Content>> {
+        let (folder, name) = path.rsplit_once('/')?;
+        let wanted = json!({"Path": folder, "Selection": true}).to_string();
+        let request = self.request("POST", "/a/skep/content");
+        let signed = self.send(request.header("content-type", "application/json"), &wanted).await;
+        let ticket = signed.status.is_success().then(|| text_of(&signed.json()["Ticket"]))?;
+        let name: String = form_urlencoded::byte_serialize(name.as_bytes()).collect();
+        let form = format!("ticket={ticket}&names={name}");
+        let answer = self.world.node.visit("POST", "/a/skep/content/selection", &[], &form).await;
+        Some(Content::all_in(&answer.text()))
     }
 
     pub(super) async fn archive(&self, path: &str) -> TestResponse {
