@@ -147,8 +147,10 @@ test.describe('after rclone has scrambled 1,000 files @long', () => {
     await submit(page, 'Revoke token');
     await expect(infected('lsf', 'skep:common-files')).rejects.toThrow('401');
     await page.getByRole('button', { name: 'Undo these changes' }).click(PATIENT);
+    // The notice looks back to before the cell and the link were made.
+    await submit(page, 'Restore and share');
 
-    await page.waitForURL(/job=/);
+    await expect(page).toHaveURL(/job=/);
     const job = new URL(page.url()).searchParams.get('job')!;
     const progress = () => ana.call('GET', `/a/skep/undo/${job}`) as Promise<Schema<'UndoReport'>>;
     const log = async () =>
