@@ -127,6 +127,11 @@ async fn people_who_are_kept_apart_read_each_other_by_name_only_in_a_cell() {
     node.call_as(ana, "PATCH", &format!("/a/skep/share/cell/{cell}/members"), add).await;
     node.mkdir("common-files/open").await;
     let folder = text_of(&node.stat(&ana.token, "common-files/open").await["Uuid"]);
+    let share = node.call_as(ana, "GET", &format!("/a/share/cell/{cell}"), Value::Null).await;
+    let shared = text_of(&share["RootNodes"][0]["Uuid"]);
+    let mut reader = scene.enter(&bob, "NODE", &shared, &Value::Null).await;
+    scene.enter(&cy, "NODE", &shared, &Value::Null).await.post("a comment").await;
+    assert_eq!(reader.next().await["Author"], "Somebody");
     for (kind, id, name) in [("WORKSPACE", cell, "cy"), ("NODE", &folder, "Somebody")] {
         let mut reader = scene.enter(&bob, kind, id, &Value::Null).await;
         scene.enter(&cy, kind, id, &Value::Null).await.post("hello").await;

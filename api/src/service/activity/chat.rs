@@ -173,8 +173,9 @@ impl OpenRoom {
         }
         page.more &= page.messages.iter().all(is_shown);
         page.messages.retain(is_shown);
-        // A message in a cell addresses its members, and so keeps the name of its author.
-        if !self.place.is_share() {
+        // A cell's chat addresses its members, and so keeps the names. A comment may have been
+        // written through any workspace.
+        if matches!(self.room, Room::Entry(_)) {
             let mut outsiders = Outsiders::of(caller.view(), caller.who())?;
             for author in page.messages.iter_mut().filter_map(|message| message.author.as_mut()) {
                 if outsiders.conceal(&mut author.login)? {
