@@ -71,3 +71,12 @@ test('a failed check of the shares is admitted @long', async ({ page, admin }) =
     `${COLLEAGUES} Not all shares could be checked.`,
   );
 });
+
+test('a colleague’s home is not called one’s own', async ({ page, admin }) => {
+  const ana = await admin.createUser('Ana');
+  const ben = await admin.createUser('Ben');
+  await ana.mkdir('personal-files/Plans');
+  const cell = await createCell(ana, ['personal-files/Plans'], ben);
+  await signIn(page, ben, `/f/${cell.Slug}`);
+  await expect(page.locator('.audience')).toHaveText('The members of a cell have access.');
+});

@@ -34,6 +34,13 @@ pub(super) async fn find(
             found.extend(view.workspaces_at(datasource, id)?);
         }
         found.extend(view.workspaces_at(view.whole_of(datasource)?, EntryId::ROOT)?);
+        // One workspace lies above all homes, but it opens only the caller's own.
+        for id in found.clone().into_iter().filter(|id| *id != place.id()) {
+            let workspace = view.shared_workspace(id)?;
+            if workspace.is_some_and(|it| it.roots.iter().any(|root| root.folder_per_user)) {
+                found.remove(&id);
+            }
+        }
     }
     Ok(Some(found))
 }
