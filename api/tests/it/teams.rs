@@ -122,6 +122,12 @@ async fn contacts_are_found_word_by_word_as_soon_as_they_change() {
     assert!(found("muller").await.is_empty());
     node.team(&ana, "Großkunden", &[]).await;
     assert_eq!(found("gross").await, ["Bert Groß", "Großkunden"]);
+    let address = json!({"Attributes": {"displayName": "Bert Groß", "email": "desk@example.org"}});
+    node.call_as(&admin, "PUT", "/a/user/bert", address).await;
+    for (words, total) in [("GROSS ber", 1), ("desk@example.org", 1), ("gross ana", 0)] {
+        let query = json!({"Queries": [{"Words": words}]});
+        assert_eq!(node.call_as(&admin, "POST", "/a/user", query).await["Total"], total, "{words}");
+    }
     node.stop().await;
 }
 

@@ -19,6 +19,7 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
 use crate::request::account::run_blocking;
+use crate::service::people::directory::NameSearch;
 use crate::service::people::identity::record_id;
 use crate::service::people::{Viewer, attributes, malformed};
 
@@ -72,6 +73,8 @@ pub(crate) struct UserQuery {
     uuid: String,
     /// A pattern for the login, or for the name of a user group.
     login: String,
+    /// Words of the name, login or address, in any order and regardless of case and accents.
+    words: String,
     /// The user group that contains it.
     group_path: String,
     /// Includes the groups below `GroupPath`.
@@ -373,7 +376,12 @@ impl UserQuery {
         let profile = shown.attributes.get(attributes::PROFILE).map_or("standard", String::as_str);
         let depth = if self.recursive { names(&self.group_path).count() } else { usize::MAX };
         let path = || names(&shown.group_path);
+        let known_by = [attributes::DISPLAY_NAME, attributes::EMAIL];
+        let known_by = known_by.into_iter().filter_map(|key| shown.attributes.get(key));
+        let has_words =
+            self.words.is_empty() || NameSearch::new(&self.words).is_in(known_by.chain([name]));
         let tests = [
+            (&self.words, has_words),
             (&self.uuid, self.uuid == shown.uuid),
             (&self.login, is_like(&self.login, name)),
             (&self.group_path, path().take(depth).eq(names(&self.group_path))),

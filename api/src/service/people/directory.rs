@@ -106,6 +106,12 @@ impl NameSearch {
         Self { covers_addresses: true, ..self }
     }
 
+    /// Returns true if these texts together contain all terms.
+    pub(crate) fn is_in<'a>(&self, texts: impl IntoIterator<Item = &'a String>) -> bool {
+        let words: String = texts.into_iter().map(|text| searchable(text)).collect();
+        self.terms.iter().all(|term| words.contains(term.as_str()))
+    }
+
     fn matches(&self, entry: &DirectoryEntry) -> bool {
         self.terms.iter().all(|term| {
             entry.names.contains(term.as_str())

@@ -12,13 +12,9 @@ export const locksOf = (user?: User): string[] => JSON.parse(user?.Attributes.lo
 
 export const PAGE_SIZE = 50;
 
-/** Returns a page of the people whose name or login contains the text. */
-export function findPeople(text: string, Offset: number, signal: AbortSignal) {
-  const pattern = `*${text}*`;
-  const Queries = [
-    { Login: pattern },
-    { AttributeName: 'displayName', AttributeValue: pattern },
-  ].map((filter) => ({ ...filter, NodeType: 'USER' }));
+/** Returns a page of the people whose name, login or address has the words. */
+export function findPeople(Words: string, Offset: number, signal: AbortSignal) {
+  const Queries = [{ Words, NodeType: 'USER' }];
   return debounced<UserPage>('/a/user', { Queries, Offset, Limit: PAGE_SIZE }, signal);
 }
 
