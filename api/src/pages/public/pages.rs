@@ -279,8 +279,8 @@ fn upload_form(visit: &Visit, below: &UserPath) -> Markup {
                     input id="files" type="file" name="file" multiple;
                 }
                 div {
-                    label.plain for="folder" { (text("Choose a folder")) }
-                    input id="folder" type="file" name="path" webkitdirectory;
+                    label.plain for="chosen-folder" { (text("Choose a folder")) }
+                    input id="chosen-folder" type="file" name="path" webkitdirectory;
                 }
             }
             p.drop.soft hidden { (text("Or drop them on this page.")) }
