@@ -144,10 +144,10 @@
         <TextField
           label={t`Port`}
           type="number"
-          min="0"
+          min="1"
           max="65535"
-          required
-          bind:value={mail.Port}
+          placeholder={t`The usual one`}
+          bind:value={() => mail.Port || null, (port) => (mail.Port = port ?? 0)}
         />
         <SelectField
           label={t`Encryption`}

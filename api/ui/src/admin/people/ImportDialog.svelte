@@ -156,7 +156,10 @@
         {#if checked.SkippedColumns.length}{t`These columns are skipped: ${formatList(checked.SkippedColumns)}.`}{/if}
       </p>
     {/if}
-    {#if wrong}<Problem
+    {#if wrong && groups.length && !createsGroups}<Problem
+        error={t`Nobody is imported yet. Tick “Create the missing groups”, or correct the file`}
+      />
+    {:else if wrong}<Problem
         error={t`Nobody is imported yet. Correct ${plural(wrong, 'row')} and choose the file again`}
       />
     {:else}<Outcome icon="people">

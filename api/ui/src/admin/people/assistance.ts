@@ -14,7 +14,7 @@ export const signingOut = (user: User) =>
     label: t`Sign out everywhere`,
     icon: 'key',
     name: partyOf(user).Label,
-    text: t`They can sign in again, and their personal tokens keep working.`,
+    text: t`They can sign in again. Phone apps, sync clients and other tokens stay signed in, so for a lost device, disable the account.`,
     call: ['DELETE', `/a/skep/sessions?${new URLSearchParams({ user: user.Login })}`],
     command: skep('user', 'sign-out', user.Login),
   });

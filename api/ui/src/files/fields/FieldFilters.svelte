@@ -4,7 +4,7 @@
   import { route } from '../../core/router.svelte';
   import { t } from '../../language/language';
   import IconButton from '../../ui/IconButton.svelte';
-  import { ANY_VALUE, boundsOf, rangeOf } from './conditions';
+  import { ANY_VALUE, boundsOf, isWhole, rangeOf } from './conditions';
   import { FIELD_PREFIX, listFields } from './definitions';
   import { hasRange, optionsOf } from './values';
 
@@ -62,6 +62,9 @@
         value={to}
         oninput={({ currentTarget }) => set(rangeOf(from, currentTarget.value))}
       />
+      {#if type === 'text' && [from, to].some((bound) => bound && !isWhole(bound))}
+        <span role="status">{t`A whole number, without separators.`}</span>
+      {/if}
     {:else}
       <input
         aria-label={label}

@@ -28,4 +28,6 @@ export function testOf(field: FieldDefinition, condition: string): (text: string
   return (text) => text !== '' && words.every((word) => folded(text).includes(word));
 }
 
-const wholeOf = (text: string) => (/^-?\d+$/.test(text.trim()) ? BigInt(text) : NaN);
+export const isWhole = (text: string) => /^-?\d+$/.test(text.trim());
+
+const wholeOf = (text: string) => (isWhole(text) ? BigInt(text) : NaN);

@@ -105,6 +105,7 @@
           {t`${locationOf(`${parent}/${name}`)} › ${name} gets ${plural(plan.files.length, 'file')} (${formatBytes(plan.bytes)}).`}
         </b>
         {t`Keep this page open, and the archive where it is, until they have arrived.`}
-      </Outcome>{/if}
+      </Outcome>
+    {:else}<p class="note">{t`You can't add files here. Choose another place.`}</p>{/if}
   {:else if !refusal}<Skeleton />{/if}
 </Dialog>
