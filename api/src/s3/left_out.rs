@@ -95,12 +95,22 @@ fn check_header(call: &Call, name: &str, value: &str) -> S3Result<()> {
         }
         // It asks to delete all keys below a prefix. A bucket that is not empty is refused anyway.
         ("x-minio-force-delete", _) if is_on && !call.address.key.is_empty() => not_offered(name),
+        ("x-amz-meta-draft-mode", mode) if is_draft(call, mode) => {
+            not_offered("drafts; without x-amz-meta-draft-mode, a file is published at once")
+        }
         _ if name.starts_with(encryption::HEADER) => encryption::check_header(call, name, value),
         _ if object_lock::obeys(call, name) => Ok(()),
         _ if is_on && SWITCHES.contains(&name) => not_offered(name),
         _ if HEADERS.iter().any(|start| name.starts_with(start)) => not_offered(name),
         _ => Ok(()),
     }
+}
+
+/// Returns true if a client of Cells expects this write to stay hidden. In other buckets than `io`,
+/// the header is ordinary metadata.
+fn is_draft(call: &Call, mode: &str) -> bool {
+    let is_write = matches!(call.method, Method::PUT | Method::POST);
+    is_write && call.address.bucket == "io" && mode.trim().eq_ignore_ascii_case("true")
 }
 
 fn not_offered<T>(what: &str) -> S3Result<T> {

@@ -98,3 +98,27 @@ async fn asking_for_what_is_already_so_succeeds() {
     office.expect_s3(&office.ana, &script).await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_draft_of_cells_is_not_published() {
+    let office = Office::with(&[]).await;
+    let Office { node, ana, .. } = &office;
+    office.expect_s3(ana, "PUT common-files/a first 200\nPUT common-files/b other 200").await;
+    let send = async |method: &str, url: &str, mode: &str, source: Option<&str>| {
+        let mut sent = request(&ana.token, method, url, "");
+        let mode = Some(("x-amz-meta-draft-mode", mode));
+        for (name, value) in mode.into_iter().chain(source.map(|it| ("x-amz-copy-source", it))) {
+            sent.headers_mut().insert(name, value.parse().expect("a value"));
+        }
+        node.send(sent).await.status
+    };
+    assert_eq!(send("PUT", KEY, "true", None).await, 501);
+    assert_eq!(send("PUT", KEY, "True", Some("/io/common-files/b")).await, 501);
+    assert_eq!(send("POST", &format!("{KEY}?uploads"), "true", None).await, 501);
+    assert_eq!(send("PUT", &format!("{KEY}?X-Amz-Meta-Draft-Mode=true"), "", None).await, 501);
+    assert_eq!(office.s3(ana, "GET", "common-files/a", "").await.text(), "first");
+    assert_eq!(send("GET", KEY, "true", None).await, 200);
+    assert_eq!(send("PUT", KEY, "false", None).await, 200);
+    assert_eq!(send("PUT", "/data/common-files/a", "true", None).await, 200);
+    office.node.stop().await;
+}
