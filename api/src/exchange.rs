@@ -2,6 +2,7 @@
 //! error bodies. Nothing here knows a front end.
 
 pub(crate) mod archive;
+pub(crate) mod body_screen;
 pub(crate) mod charged_response;
 pub(crate) mod conditions;
 pub(crate) mod digest;

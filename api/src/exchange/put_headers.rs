@@ -6,6 +6,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::HeaderMap;
 
+use super::body_screen::BodyScreen;
 use super::digest::Digests;
 use super::{conditions, http_date};
 use crate::app::Caller;
@@ -72,6 +73,7 @@ pub(crate) struct DescribedUpload {
     pub(crate) total_length: Option<u64>,
     /// See [`PutExtras::visitor_marks`].
     pub(crate) visitor_marks: Vec<Bytes>,
+    pub(crate) screen: Option<BodyScreen>,
 }
 
 impl DescribedUpload {
@@ -154,7 +156,7 @@ impl DescribedUpload {
         path: &UserPath,
         body: Body,
     ) -> Result<PutResult, Failure> {
-        let Self { mut request, mut digests, total_length, visitor_marks } = self;
+        let Self { mut request, mut digests, total_length, visitor_marks, screen } = self;
         if total_length.is_some_and(|total| *request.expected_length.get_or_insert(total) != total)
         {
             let why = "OC-Total-Length: the body has another length";
@@ -170,12 +172,13 @@ impl DescribedUpload {
         let extras = PutExtras { visitor_marks, ..extras };
         let (buffers, remote) = (caller.app().upload_buffers(), caller.context().remote);
         let (body, leftover) = buffers.open(body, remote, limits::UPLOAD_BUFFER_BYTES).await?;
+        let body = screen.iter().fold(body, |body, screen| screen.apply(body));
         let (body, context) = (digests.verify(body), caller.context().continued());
         let put = caller.service().put_file_with(proof, request, extras, body, &context).await;
         if put.is_err() {
             leftover.discard().await;
         }
-        put
+        put.map_err(|failure| screen.and_then(|screen| screen.refusal()).unwrap_or(failure))
     }
 }
 

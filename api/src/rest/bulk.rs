@@ -35,7 +35,7 @@ use crate::service::paths::user_path::UserPath;
 use crate::service::required;
 
 /// The typical size of a file node in JSON, used to preallocate buffers.
-const NODE_BYTES_USUAL: usize = 1_024;
+pub(super) const NODE_BYTES_USUAL: usize = 1_024;
 
 /// The nodes that one path of the request selects.
 #[derive(Clone, Debug, PartialEq, Eq)]

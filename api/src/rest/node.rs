@@ -155,9 +155,13 @@ impl NodeFolder {
     /// # Errors
     /// [`ErrorCode::NameInvalid`](crate::error_code::ErrorCode::NameInvalid) for an invalid name.
     pub(crate) fn member(&self, entry: &Entry) -> Result<TreeNode, Failure> {
-        let name = name_of(&entry.name)?;
-        let joined = |folder: &str| [folder, &name].concat();
-        Ok(self.fields.node(entry, &entry.name, joined(&self.path), joined(&self.below)))
+        Ok(self.descendant(entry, &name_of(&entry.name)?))
+    }
+
+    /// Converts the entry at a path below the folder to a node.
+    pub(crate) fn descendant(&self, entry: &Entry, path: &str) -> TreeNode {
+        let joined = |folder: &str| [folder, path].concat();
+        self.fields.node(entry, &entry.name, joined(&self.path), joined(&self.below))
     }
 }
 

@@ -137,6 +137,8 @@ mod examples;
         rest::page::text::encode,
         rest::page::downloads::get_file,
         rest::page::uploads::put_whole,
+        rest::page::deletion::delete_file,
+        rest::page::nodes::list,
         rest::page::uploads::open,
         rest::page::uploads::status,
         rest::page::uploads::put_part,

@@ -17,10 +17,12 @@ use crate::service::sharing::may_create_cells;
 
 pub(crate) mod bins;
 pub(crate) mod buckets;
+pub(crate) mod deletion;
 pub(crate) mod downloads;
 pub(crate) mod item_path;
 pub(crate) mod listing;
 pub(crate) mod merge;
+pub(crate) mod nodes;
 pub(crate) mod organisation;
 pub(crate) mod selection;
 pub(crate) mod signed;
@@ -46,7 +48,11 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/merge/version", post(merge::merge_version))
         .route("/skep/text", post(text::read))
         .route("/skep/text/encode", post(text::encode))
-        .route("/skep/files/{*path}", get(downloads::get_file).put(uploads::put_whole))
+        .route(
+            "/skep/files/{*path}",
+            get(downloads::get_file).put(uploads::put_whole).delete(deletion::delete_file),
+        )
+        .route("/skep/nodes/{*path}", get(nodes::list))
         .route("/skep/uploads", post(uploads::open))
         .route(
             "/skep/uploads/{id}/{*path}",

@@ -36,6 +36,7 @@ mod roots;
 mod routes;
 mod s3;
 mod saves;
+mod scripts;
 mod searching;
 mod shared_pages;
 mod stand_ins;

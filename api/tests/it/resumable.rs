@@ -100,6 +100,8 @@ async fn a_repeated_commit_succeeds_after_the_file_has_got_a_newer_version() {
         (repeated.status, &repeated.headers["etag"]),
         (first.status, &first.headers["etag"])
     );
+    let described = node.dav("POST", &upload.url, &[("prefer", "return=representation")], "").await;
+    assert_eq!(described.json()["Node"]["Size"], "1", "{}", described.text());
     assert_eq!(node.read("common-files/new/file").await.as_deref(), Ok("newer"));
     node.stop().await;
 }

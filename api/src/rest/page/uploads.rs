@@ -9,18 +9,24 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::Entry;
 use utoipa::ToSchema;
 
-use crate::app::App;
+use crate::app::{App, Caller};
+use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::body_screen::BodyScreen;
 use crate::exchange::put_headers::DescribedUpload;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, number};
 use crate::limits;
+use crate::rest::messages::HeadNodeResponse;
+use crate::rest::node::entry_node;
 use crate::service::content::PutRequest;
 use crate::service::content::resumable::{PartRequest, ResumableId, UploadProgress};
 use crate::service::files::tree::parse_entry_id;
 use crate::service::id_bytes;
+use crate::service::paths::user_path::UserPath;
 
 /// The file for which to open an upload.
 #[derive(Debug, Default, Deserialize, ToSchema)]
@@ -59,9 +65,11 @@ pub(crate) struct UploadMessage {
         ("Content-Digest" = Option<String>, Header, description = "such as sha-256=:BASE64:"),
         ("If-Match" = Option<String>, Header, description = "the ETag that the file must have"),
         ("If-None-Match" = Option<String>, Header, description = "* refuses to replace a file"),
+        ("Prefer" = Option<String>, Header, description = "return=representation gets the node"),
         ("X-OC-Mtime" = Option<i64>, Header, description = "the modification time, as Unix time")
     ),
     responses(
+        (status = 200, body = HeadNodeResponse, headers(("ETag" = String))),
         (status = 204, description = "stored", headers(("ETag" = String))),
         (status = 412, body = RestError)
     )
@@ -74,8 +82,11 @@ pub(crate) async fn put_whole(
     body: Body,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
-    let put = described(&headers)?.store(&caller, &path.parse()?, body).await?;
-    Ok(stored(&put.entry.etag))
+    let upload =
+        DescribedUpload { screen: BodyScreen::of(&headers, &path), ..described(&headers)? };
+    let path = path.parse()?;
+    let put = upload.store(&caller, &path, body).await?;
+    Ok(stored(&caller, &headers, &path, put.entry)?)
 }
 
 /// Opens a resumable upload. It expires a day after its last use.
@@ -153,9 +164,11 @@ pub(crate) async fn put_part(
         ("path" = String, Path),
         ("If-Match" = Option<String>, Header, description = "the ETag that the file must have"),
         ("If-None-Match" = Option<String>, Header, description = "* refuses to replace a file"),
+        ("Prefer" = Option<String>, Header, description = "return=representation gets the node"),
         ("X-OC-Mtime" = Option<i64>, Header, description = "the modification time, as Unix time")
     ),
     responses(
+        (status = 200, body = HeadNodeResponse, headers(("ETag" = String))),
         (status = 204, description = "stored", headers(("ETag" = String))),
         (status = 412, body = RestError)
     )
@@ -165,9 +178,11 @@ pub(crate) async fn commit(
     request: RestRequest,
 ) -> RestResult {
     let caller = request.caller().await?;
-    let (proof, id) = (caller.at(&path.parse()?)?, id.parse()?);
+    let path = path.parse()?;
+    let (proof, id) = (caller.at(&path)?, id.parse()?);
     let wanted = described(&request.headers)?.without_digests()?;
-    Ok(stored(&caller.service().commit_resumable(proof, id, wanted, caller.context()).await?))
+    let entry = caller.service().commit_resumable(proof, id, wanted, caller.context()).await?;
+    Ok(stored(&caller, &request.headers, &path, entry)?)
 }
 
 /// Aborts an upload and frees its parts.
@@ -204,8 +219,31 @@ fn part_request(id: ResumableId, headers: &HeaderMap) -> Option<PartRequest> {
     Some(PartRequest { id, part, digest })
 }
 
-fn stored(etag: &str) -> Response {
-    (StatusCode::NO_CONTENT, [("etag", format!("\"{etag}\""))]).into_response()
+/// Answers with the version that this request has stored, even if another has replaced it since.
+fn stored(
+    caller: &Caller,
+    headers: &HeaderMap,
+    path: &UserPath,
+    mut entry: Entry,
+) -> Result<Response, Failure> {
+    let etag = [("etag", format!("\"{}\"", entry.etag))];
+    let place = prefers_node(headers).then(|| caller.place(path.clone())).transpose()?;
+    let Some(place) = place.filter(|place| caller.may::<ReadTree>(place)) else {
+        return Ok((StatusCode::NO_CONTENT, etag).into_response());
+    };
+    caller.visible_notes().only(&mut entry)?;
+    let node = answer(HeadNodeResponse { node: entry_node(&entry, &place, true) });
+    Ok((etag, [("preference-applied", "return=representation")], node).into_response())
+}
+
+/// Returns true for `Prefer: return=representation`. Source: RFC 7240, sections 2 and 4.2.
+fn prefers_node(headers: &HeaderMap) -> bool {
+    let lists = headers.get_all("prefer").iter().filter_map(|value| value.to_str().ok());
+    lists
+        .flat_map(|list| list.split(','))
+        .filter_map(|preference| preference.split(';').next()?.split_once('='))
+        .find(|(name, _)| name.trim().eq_ignore_ascii_case("return"))
+        .is_some_and(|(_, value)| value.trim().trim_matches('"') == "representation")
 }
 
 fn progress_response(id: ResumableId, progress: &UploadProgress) -> Response {

@@ -18,8 +18,8 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use skep_metadata::wire::meta::v1::{
     AbortUpload, AppendUpload, ClaimedQuota, Command, ContentCommand, Entry, NewContent,
-    OpenUpload, PutFile, RejectionCode, RenewUpload, TreeCommand, UploadClaim, VersionsQuery,
-    answer, command, content_command, new_content, query, tree_command,
+    OpenUpload, PutFile, RejectionCode, RenewUpload, TreeCommand, UploadClaim, VersionPage,
+    VersionsQuery, answer, command, content_command, new_content, query, tree_command,
 };
 use skep_placement::ids::{RecordId, VersionId};
 use skep_raft::errors::ProposeError;
@@ -198,24 +198,24 @@ impl Service {
     }
 
     /// Makes a complete upload a version of the file at the proof's place, which may differ from
-    /// the one that it was opened for. Returns that version's ETag. A repeated commit succeeds for
-    /// a day, and then as long as the version is among the file's latest ones.
+    /// the one that it was opened for. Returns the file with that version. A repeated commit
+    /// succeeds for a day, and then as long as the version is among the file's latest ones.
     pub(crate) async fn commit_resumable(
         &self,
         mut proof: Authorized<WriteContent, Place>,
         id: ResumableId,
         request: PutRequest,
         context: &RequestContext,
-    ) -> Result<String, Failure> {
+    ) -> Result<Entry, Failure> {
         let keyed = context.once().at_most_once(RecordId(id.version));
         let failure = match self.commit_open_upload(&proof, id, request, &keyed).await {
-            Ok(entry) => return Ok(entry.etag),
+            Ok(entry) => return Ok(entry),
             Err(failure) => failure,
         };
         if let Ok(Some(receipt)) =
             self.receipt(&proof, proof.subject().group(), &keyed.continued()).await
         {
-            return Ok(required(receipt.into_result().entry, "entry")?.etag);
+            return required(receipt.into_result().entry, "entry");
         }
         // Another commit or an abort may have ended the upload while this one checked it.
         let failure = match failure.code {
@@ -236,11 +236,7 @@ impl Service {
         });
         let answer = self.query_creating_home(&mut proof, question, &context.continued()).await;
         match answer.map(|answer| answer.what) {
-            Ok(Some(answer::What::Versions(page)))
-                if page.versions.iter().any(|it| it.version.as_ref() == id.version) =>
-            {
-                Ok(VersionId(id.version).to_string())
-            }
+            Ok(Some(answer::What::Versions(page))) => file_with(page, id).ok_or(failure),
             Err(unread) if failure.code != ErrorCode::Unknown => Err(unread),
             Ok(_) | Err(_) => Err(failure),
         }
@@ -391,4 +387,19 @@ impl FromStr for ResumableId {
             _malformed => Err(no_upload()),
         }
     }
+}
+
+/// Returns the file as it was with the upload's version, if that is on the page.
+fn file_with(page: VersionPage, id: ResumableId) -> Option<Entry> {
+    let version = page.versions.into_iter().find(|it| it.version.as_ref() == id.version)?;
+    Some(Entry {
+        etag: VersionId(id.version).to_string(),
+        version: version.version,
+        version_number: version.number,
+        size: version.size,
+        mtime: version.mtime,
+        md5: version.md5,
+        blake3: version.blake3,
+        ..page.entry?
+    })
 }

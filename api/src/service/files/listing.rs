@@ -73,6 +73,18 @@ impl Service {
         request: ListRequest,
         context: &RequestContext,
     ) -> Result<FolderReader, Failure> {
+        self.open_folder_after(proof, request, None, context).await
+    }
+
+    /// Like [`Self::open_folder`], but begins after a name, which need not exist. If there is one,
+    /// the request's `skip` and `count_total` do not apply.
+    pub(crate) async fn open_folder_after(
+        &self,
+        proof: Authorized<ReadTree, Place>,
+        request: ListRequest,
+        after: Option<String>,
+        context: &RequestContext,
+    ) -> Result<FolderReader, Failure> {
         let mut reader = FolderReader {
             service: self.clone(),
             proof: proof.browsing(),
@@ -87,7 +99,13 @@ impl Service {
             more: true,
             members_at: 0,
         };
-        let first = reader.first().await?;
+        let first = match after {
+            Some(name) => {
+                reader.after = name;
+                reader.query_page(0, false).await?
+            }
+            None => reader.first().await?,
+        };
         reader.folder = required(first.folder, "folder")?;
         self.audit_read(&reader.proof, &reader.folder, AuditedRead::List, context);
         reader.page = Some(first.entries);
@@ -120,6 +138,11 @@ impl FolderReader {
     /// Returns true if the members are read with their notes.
     pub(crate) fn has_notes(&self) -> bool {
         self.request.with_meta
+    }
+
+    /// Returns true if members follow those that have been read, also beyond the request's limit.
+    pub(crate) fn has_more(&self) -> bool {
+        self.more
     }
 
     /// Returns the next members in byte order of their names, or `None` at the end.

@@ -17,12 +17,19 @@ pub(crate) struct TreeWalk<A = ReadTree> {
     after: Option<Vec<String>>,
     /// The id of the folder and the stamp of its members, once they are known.
     pinned: Option<(Bytes, u64)>,
+    /// The most entries in a page, or 0 for as many as a query returns.
+    limit: u32,
 }
 
 /// Public: a walk holds the proof with which it was begun.
 impl<A: Action> TreeWalk<A> {
     pub(crate) fn new(proof: Authorized<A, Place>) -> Self {
-        Self { proof, after: Some(Vec::new()), pinned: None }
+        Self { proof, after: Some(Vec::new()), pinned: None, limit: 0 }
+    }
+
+    /// Begins after a path below the folder, which need not exist.
+    pub(crate) fn resumed(proof: Authorized<A, Place>, after: Vec<String>, limit: u32) -> Self {
+        Self { after: Some(after), limit, ..Self::new(proof) }
     }
 
     /// Begins a walk of the members that `folder` had at a stamp that this request has read.
@@ -49,8 +56,14 @@ impl<A: Action> TreeWalk<A> {
                 None => (place.entry(), 0),
             };
         let (path, at) = (Some(path), place.instant());
-        let walk =
-            query::What::Walk(WalkQuery { path, after, at, members_at, ..WalkQuery::default() });
+        let walk = query::What::Walk(WalkQuery {
+            path,
+            after,
+            at,
+            members_at,
+            limit: self.limit,
+            ..WalkQuery::default()
+        });
         let context = caller.context().continued();
         let answer = service.query_creating_home(&mut self.proof, walk, &context).await?;
         match answer.what {

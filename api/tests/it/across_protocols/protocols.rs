@@ -194,7 +194,7 @@ impl<'a> Client<'a> {
     pub(super) async fn delete(&self, path: &str) -> bool {
         let answer = match self.via {
             Protocol::Rest => {
-                self.rest("POST", "/a/tree/delete", &json!({"Nodes": [{"Path": path}]})).await
+                self.send(self.request("DELETE", &format!("/a/skep/files/{path}")), "").await
             }
             Protocol::S3 => return self.delete_object(path).await,
             _ => self.dav("DELETE", path, "").await,

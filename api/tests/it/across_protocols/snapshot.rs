@@ -88,7 +88,29 @@ impl Snapshot {
 
 /// Lists the files in some areas, now or at an instant, with one request for each depth.
 pub(super) async fn list(world: &World, areas: &[Area], at: Option<u64>) -> Vec<Place> {
-    walk(world, areas, at).await.files
+    let files = walk(world, areas, at).await.files;
+    if let Some(at) = at {
+        assert_eq!(list_by_cursor(world, areas, at).await, files, "a cursor lists other files");
+    }
+    files
+}
+
+async fn list_by_cursor(world: &World, areas: &[Area], at: u64) -> Vec<Place> {
+    let query = format!("recursive=true&limit=7&at={}", instant::show(at));
+    let mut files = Vec::new();
+    for area in areas {
+        let mut cursor = Some(String::new());
+        while let Some(position) = cursor {
+            let url = format!("/a/skep/nodes/{}?{query}&cursor={position}", area.slug());
+            let page = world.administer("GET", &url, json!({})).await;
+            let nodes = page["Nodes"].as_array().into_iter().flatten();
+            let paths = nodes.filter(|it| it["Type"] == "LEAF").map(|it| text_of(&it["Path"]));
+            files.extend(paths.filter(|it| !it.contains(INHERITED)).map(|it| Place::parse(&it)));
+            cursor = page["NextCursor"].as_str().map(str::to_owned);
+        }
+    }
+    files.sort();
+    files
 }
 
 async fn walk(world: &World, areas: &[Area], at: Option<u64>) -> Listing {
