@@ -23,6 +23,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "proto/skep/meta/v1/operator.proto",
         "proto/skep/meta/v1/restore.proto",
         "proto/skep/meta/v1/undo.proto",
+        "proto/skep/meta/v1/webhook.proto",
         "proto/skep/meta/v1/moves.proto",
         "proto/skep/meta/v1/multipart.proto",
         "proto/skep/meta/v1/transfer.proto",

@@ -218,6 +218,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::DeletePolicy(command) => policy::delete(transaction, command),
         What::ChangeDatasource(command) => datasource::change(transaction, command),
         What::DeclareNodeLost(command) => node::declare_lost(transaction, command),
+        What::Webhook(command) => past::webhook::apply(transaction, command),
         What::Operator(command) => operator::apply(transaction, command),
         What::PutOrganisation(command) => organisation::put(transaction, command),
         What::PutSharingRules(command) => share::put_rules(transaction, command),

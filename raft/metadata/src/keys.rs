@@ -110,6 +110,7 @@ pub use past::reap::ReapKey;
 pub use past::recycled::RecycledKey;
 pub use past::time_gaps::TimeGapsKey;
 pub use past::version::{VersionByIdKey, VersionKey};
+pub use past::webhook::WebhookKey;
 pub use session::SessionKey;
 pub use singleton::{
     AppliedIndexKey, ChecksumKey, ClosedDevicesKey, FeedBeginKey, FormatKey, HistoryHorizonKey,
@@ -274,6 +275,7 @@ pub(crate) enum LaterKind {
     WorkspacesRevision = 167,
     HoldersRevision = 168,
     TokenByScope = 174,
+    Webhook = 192,
     DesktopWorkspaces = 220,
     Hidden = 225,
     HiddenExpiry = 226,

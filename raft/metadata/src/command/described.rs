@@ -263,6 +263,7 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
             "put-policy",
             command.policy.as_ref().map_or_else(String::new, |policy| policy.uuid.clone()),
         ),
+        What::Webhook(command) => super::past::webhook::about(command)?,
         What::Part(command) => super::machines::part::about(command)?,
         What::Operator(command) => super::machines::operator::about(command)?,
         What::PutOrganisation(put) => AuditDescription::other("put-organisation", put.name.clone()),

@@ -10,3 +10,4 @@ pub(super) mod purge;
 pub(super) mod recycle;
 pub(super) mod return_entry;
 pub(super) mod version;
+pub(super) mod webhook;

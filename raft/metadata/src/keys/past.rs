@@ -11,3 +11,4 @@ pub(super) mod reap;
 pub(super) mod recycled;
 pub(super) mod time_gaps;
 pub(super) mod version;
+pub(super) mod webhook;

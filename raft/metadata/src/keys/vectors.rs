@@ -321,6 +321,12 @@ fn the_key_of_synced_workspaces_is_frozen() {
 }
 
 #[test]
+fn the_key_of_a_webhook_is_frozen() {
+    let key = WebhookKey { webhook: RECORD };
+    assert_eq!(hex(&key), format!("c0{}", "cd".repeat(16)));
+}
+
+#[test]
 fn the_key_of_a_space_is_frozen() {
     let key = SpaceKey { datasource: DatasourceId(2), name: TrailingName("n".to_owned()) };
     assert_eq!(hex(&key), "e800000000000000026e");
