@@ -40,6 +40,7 @@ pub mod service;
 mod sync;
 mod thumbnails;
 mod undo;
+mod webhooks;
 
 pub use self::outside_tls::tls_provider;
 

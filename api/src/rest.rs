@@ -40,6 +40,7 @@ pub(crate) mod undo;
 pub(crate) mod user_meta;
 pub(crate) mod users;
 pub(crate) mod versions;
+pub(crate) mod webhooks;
 pub(crate) mod workspaces;
 pub(crate) mod ws;
 
@@ -105,6 +106,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/purge", post(purge::purge))
         .merge(page::routes())
         .merge(security::routes())
+        .merge(webhooks::routes())
         .merge(sign_in::routes())
         .route("/acl", post(acl::search_acl).put(acl::put_acl))
         .route("/acl/bulk/delete", post(acl::delete_acl))

@@ -8,6 +8,7 @@ use std::fmt;
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
     ConnectorRecord, FactorsRecord, MailRecord, MailSettings, SignInRules, TokenRecord,
+    WebhookRecord,
 };
 use skep_placement::ids::RecordId;
 
@@ -16,6 +17,9 @@ use crate::ports::Random;
 use crate::service::mail::{MESSAGE_PURPOSE, PASSWORD_PURPOSE, REFRESH_TOKEN_PURPOSE};
 use crate::service::sealing::SealingKey;
 use crate::service::sign_in::{factors, id_token, key_pairs, rsa_key};
+
+/// The purpose of a webhook's secret. It is here because webhooks are in a higher layer.
+pub(crate) const WEBHOOK_PURPOSE: &str = "secret of a webhook";
 
 /// A change of the sealing key. Its methods return true if the record keeps a secret that the old
 /// key could open.
@@ -63,6 +67,11 @@ impl Resealer {
             has_secret |= self.reseal(REFRESH_TOKEN_PURPOSE, &mut oauth.refresh_token_sealed);
         }
         has_secret
+    }
+
+    /// Reseals the key of a webhook's signatures.
+    pub fn webhook(&self, record: &mut WebhookRecord) -> bool {
+        self.reseal(WEBHOOK_PURPOSE, &mut record.secret_sealed)
     }
 
     /// Reseals a queued mail.

@@ -253,7 +253,7 @@ pub(super) fn is_protected(url: &str) -> bool {
         .is_ok_and(|it| it.scheme() == "https" || (it.scheme() == "http" && is_loopback(url)))
 }
 
-pub(super) fn is_loopback(url: &str) -> bool {
+pub(crate) fn is_loopback(url: &str) -> bool {
     let Ok(url) = Url::parse(url) else { return false };
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())

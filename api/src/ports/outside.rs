@@ -60,6 +60,8 @@ pub enum OutsideServer {
     Provider,
     /// The bucket or folder of off-site backups.
     BackupTarget,
+    /// The receiver of a webhook.
+    Webhook,
 }
 
 impl OutsideServer {
@@ -70,6 +72,7 @@ impl OutsideServer {
             Self::Directory => "directory",
             Self::Provider => "provider",
             Self::BackupTarget => "backup",
+            Self::Webhook => "webhook",
         });
     }
 }
