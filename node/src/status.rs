@@ -20,6 +20,7 @@ mod stop_check;
 pub(crate) mod verdict;
 pub(crate) mod voters;
 pub(crate) mod waiting;
+mod webhooks;
 pub(crate) mod workers;
 pub(crate) mod working_voters;
 
@@ -279,6 +280,7 @@ impl StatusSource {
         status.jobs = system.jobs(&filter)?.into_iter().map(job_row).collect();
         status.warnings.extend(crate::upgrade::warning(system)?);
         status.warnings.extend(connectors::warnings(system));
+        status.warnings.extend(webhooks::warnings(system));
         Ok(status)
     }
 

@@ -14,6 +14,7 @@ pub(super) mod policy;
 pub(super) mod rest;
 pub(super) mod role;
 mod table;
+pub(super) mod webhook;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

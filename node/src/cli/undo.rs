@@ -132,7 +132,7 @@ fn text(value: &Value) -> &str {
 }
 
 /// Spells the keys of a REST answer as `skep restore --json` does.
-fn in_snake_case(value: Value) -> Value {
+pub(super) fn in_snake_case(value: Value) -> Value {
     let spelled = |key: &str| {
         let mut spelled = String::new();
         for letter in key.chars() {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use skep_api::auth::resealing::Resealer;
 use skep_metadata::keys::{
     ClusterKey, ConnectorKey, FactorsKey, MailKey, MailSettingsKey, OidcKey, SignInRulesKey,
-    StateKey, TokenKey, UserKey,
+    StateKey, TokenKey, UserKey, WebhookKey,
 };
 use skep_metadata::store::StateError;
 use skep_placement::ids::{ClusterId, RecordId};
@@ -34,6 +34,8 @@ pub(crate) struct ExposedSecrets {
     pub(crate) s3_keys: Vec<String>,
     /// The names of the connectors.
     pub(crate) connectors: Vec<String>,
+    /// The ids of the webhooks.
+    pub(crate) webhooks: Vec<String>,
     /// The host for which a password or a token is stored.
     pub(crate) mail_server: Option<String>,
     /// The recipients of queued mails, which may contain links that set a password.
@@ -110,6 +112,11 @@ impl KeyChange {
         edit::<ConnectorKey>(page, |_, connector| {
             if self.resealer.connector(connector) {
                 self.exposed.connectors.push(connector.name.clone());
+            }
+        })?;
+        edit::<WebhookKey>(page, |key, webhook| {
+            if self.resealer.webhook(webhook) {
+                self.exposed.webhooks.push(key.webhook.to_string());
             }
         })?;
         edit::<MailSettingsKey>(page, |_, settings| {

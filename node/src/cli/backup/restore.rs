@@ -161,6 +161,7 @@ fn show_key_change(config: &Config, exposed: Option<&ExposedSecrets>) {
         ("second factor", exposed.second_factors.as_slice()),
         ("S3 key", exposed.s3_keys.as_slice()),
         ("connector", exposed.connectors.as_slice()),
+        ("webhook", exposed.webhooks.as_slice()),
         ("mail server", exposed.mail_server.as_slice()),
         ("unsent mail", exposed.unsent_mails.as_slice()),
     ] {

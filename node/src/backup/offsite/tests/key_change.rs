@@ -6,10 +6,11 @@ use bytes::Bytes;
 use prost::Message;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use skep_metadata::keys::{
-    ClusterKey, ConnectorKey, MailKey, MailSettingsKey, StateKey, TrailingName,
+    ClusterKey, ConnectorKey, MailKey, MailSettingsKey, StateKey, TrailingName, WebhookKey,
 };
 use skep_metadata::wire::meta::v1::{
     BackupRecord, ClusterRecord, ConnectorRecord, MailOauth, MailRecord, MailSettings,
+    WebhookRecord,
 };
 use skep_placement::ids::{ClusterId, RecordId, Stamp};
 
@@ -73,6 +74,18 @@ fn the_secrets_of_connectors_and_mail_are_sealed_anew_and_listed() {
 }
 
 #[test]
+fn the_secret_of_a_webhook_is_sealed_anew_and_listed() {
+    let mut change = KeyChange::between(&master(OLD), &master(NEW)).unwrap();
+    let purpose = "secret of a webhook";
+    let key = WebhookKey { webhook: RecordId([1; 16]) };
+    let secret_sealed = seal(OLD, purpose, [0; NONCE_LEN]);
+    let hook = WebhookRecord { secret_sealed, ..Default::default() };
+    let sealed = rewritten(&mut change, &key, &hook).secret_sealed;
+    assert_eq!(sealed, seal(NEW, purpose, *sealed.first_chunk().unwrap()));
+    assert_eq!(change.finish().webhooks, [key.webhook.to_string()]);
+}
+
+#[test]
 fn the_cluster_gets_a_new_id_and_authority_and_has_no_backup() {
     let mut change = KeyChange::between(&master(OLD), &master(NEW)).unwrap();
     let backup = Some(Box::new(BackupRecord { last_success_at: 1, ..Default::default() }));
@@ -92,5 +105,5 @@ fn no_sealed_field_is_overlooked() {
     let text: String = files.map(|it| fs::read_to_string(it.unwrap().path()).unwrap()).collect();
     let fields: Vec<&str> =
         text.lines().filter(|line| line.contains(" bytes ") && line.contains("sealed")).collect();
-    assert_eq!(fields.len(), 10, "`KeyChange` must handle each of these: {fields:#?}");
+    assert_eq!(fields.len(), 11, "`KeyChange` must handle each of these: {fields:#?}");
 }
