@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_metadata::level::Level;
-use skep_metadata::wire::meta::v1::MemberRole;
+use skep_metadata::wire::meta::v1::{MemberRole, NodeState};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::time::Instant;
 
@@ -230,9 +230,11 @@ async fn observe_nodes(
     directory: &Directory,
 ) -> BTreeMap<NodeId, ObservedNode> {
     let members = directory.groups.get(&GroupId::SYSTEM);
+    // A removed node gets no replica, and its address may now be that of its successor.
     let unplaced = directory
         .nodes
-        .keys()
+        .iter()
+        .filter_map(|(id, node)| (node.state != NodeState::Removed).then_some(id))
         .filter(|node| members.is_none_or(|group| group.on(**node).is_none()));
     // After a recovery, some nodes are not yet members of the system group again. Its leader sends
     // them no heartbeats, so ask them directly whether they are alive.
