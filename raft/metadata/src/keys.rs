@@ -56,7 +56,7 @@ pub use accounts::token::{TokenByIdKey, TokenByUserKey, TokenExpiryKey, TokenKey
 pub use accounts::user::{UserByLoginKey, UserKey};
 pub use answer::AnswerKey;
 pub use audit::AuditKey;
-pub use buckets::bucket::{FormerRowsKey, KeptKey, RootRulesKey};
+pub use buckets::bucket::{FormerRowsKey, KeptKey, NullVersionKey, RootRulesKey};
 pub use buckets::hold::HoldKey;
 pub use buckets::multipart::{ContentPartsKey, MultipartExpiryKey, MultipartKey, MultipartPartKey};
 pub use contents::abandoned::AbandonedKey;
@@ -284,6 +284,7 @@ pub(crate) enum LaterKind {
     Kept = 245,
     FormerRows = 246,
     Hold = 247,
+    NullVersion = 248,
 }
 
 /// A typed key, which defines its encoding, its column family and the type of its value.

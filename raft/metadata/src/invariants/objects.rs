@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use skep_placement::ids::{ContentId, EntryId};
 
 use super::InvariantChecker;
-use crate::keys::{FormerRowsKey, HoldKey, KeptKey, RootRulesKey, SumsKey};
+use crate::keys::{FormerRowsKey, HoldKey, KeptKey, NullVersionKey, RootRulesKey, SumsKey};
 use crate::state::access::reach::Sight;
 use crate::state::buckets::object::ObjectName;
 use crate::state::buckets::root_rules;
 use crate::state::files::path;
+use crate::state::object_id;
 use crate::store::StateError;
 use crate::wire::meta::v1::FolderSums;
 
@@ -37,6 +38,10 @@ impl InvariantChecker<'_> {
                 && is_latest == (kept.superseded_at == 0)
                 && (kept.is_marker() || !is_latest);
             self.ensure(is_in_order, || format!("the kept version {key:?} is out of order"));
+            let is_named = name.stored_id(self.state, object_id::NULL)? == key.id.0;
+            self.ensure(is_named == (kept.is_null || key.id.0 == object_id::NULL), || {
+                format!("{key:?} and the key's row disagree on which version is null")
+            });
             let Some(version) = kept.file() else { continue };
             *references.entry(ContentId(version.content)).or_default() += 1;
             for folder in name.locate_root(self.state)?.chain_with_self() {
@@ -59,7 +64,23 @@ impl InvariantChecker<'_> {
             let exists = name.find(&Sight::new(self.state, None), Some(key.id))?.is_some();
             self.ensure(exists, || format!("{key:?} belongs to no version"));
         }
+        self.suspensions()?;
         self.holds()
+    }
+
+    /// Checks that each row for `null` has its version, and that no locked root is suspended.
+    fn suspensions(&mut self) -> Result<(), StateError> {
+        for (key, id) in self.all::<NullVersionKey>()? {
+            let name = ObjectName { root: key.root, key: key.key.0.clone() };
+            let found = name.find(&Sight::new(self.state, None), Some(id))?;
+            let exists = found.is_some_and(|it| it.kept.is_null);
+            self.ensure(exists, || format!("{key:?} names no version that is null"));
+        }
+        for (key, rules) in self.all::<RootRulesKey>()? {
+            let is_both = rules.is_suspended && rules.lock.is_some();
+            self.ensure(!is_both, || format!("{key:?} is both locked and suspended"));
+        }
+        Ok(())
     }
 
     /// Checks that every hold has its version, in a locked root.

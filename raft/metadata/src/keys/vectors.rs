@@ -351,5 +351,6 @@ fn the_keys_of_buckets_are_frozen() {
     assert_eq!(hex(&RootRulesKey { root }), format!("f4{id}"));
     let kept = KeptKey { root, key: key.clone(), id: Descending(2) };
     assert_eq!(hex(&kept), format!("f5{id}6b00fffffffffffffffd"));
+    assert_eq!(hex(&NullVersionKey { root, key: key.clone() }), format!("f8{id}6b00"));
     assert_eq!(hex(&FormerRowsKey { root, key, id: 2 }), format!("f6{id}6b000000000000000002"));
 }

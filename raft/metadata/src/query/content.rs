@@ -71,7 +71,7 @@ fn open(
         Ok(answer) => {
             answer.entry.get_or_insert_default().object_id.get_or_insert(object_id::NULL);
         }
-        Err(absence) if query.version.is_empty() => absence.marker = object::marker(sight, &name)?,
+        Err(absence) if query.version.is_empty() => object::add_marker(sight, &name, absence)?,
         Err(_) => {}
     }
     Ok(opened)

@@ -9,7 +9,7 @@ use super::{Found, list_keys};
 use crate::state::access::reach::Sight;
 use crate::state::buckets::object::{self, ObjectName};
 use crate::state::rights::bits;
-use crate::state::{limits, read};
+use crate::state::{limits, object_id, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{KeysQuery, ListedKey, ObjectVersion};
 
@@ -20,13 +20,18 @@ pub(super) fn list(sight: &Sight<'_>, query: &KeysQuery) -> Result<Found, StateE
         && let Some(root) = root.and_then(|root| EntryId::try_from(root.base.as_ref()).ok())
         && object::shows_versions(sight, root)?
     {
+        let query = &KeysQuery { after_id: after_id(sight, root, query)?, ..query.clone() };
         let limit = usize::try_from(query.limit).unwrap_or(usize::MAX).min(limits::PAGE_MAX);
         let end = page.keys.last().filter(|_| page.more).map(|last| last.key.clone());
         let mut keys = Vec::from_iter(promoted(sight, root, query)?);
         keys.append(&mut page.keys);
         for listed in &mut keys {
-            let id = listed.current.as_ref().map(|current| current.object_id);
-            listed.object = id.map(|id| ObjectVersion { id, is_marker: false, is_latest: true });
+            listed.object = listed.current.as_ref().map(|current| ObjectVersion {
+                id: current.object_id,
+                is_marker: false,
+                is_latest: true,
+                is_null: current.is_null,
+            });
         }
         keys.extend(kept(sight, root, query, limit + 1)?);
         // The sort is stable, so each key's current version stays before its kept ones.
@@ -38,6 +43,15 @@ pub(super) fn list(sight: &Sight<'_>, query: &KeysQuery) -> Result<Found, StateE
         page.keys = keys;
     }
     Ok(found)
+}
+
+/// Returns the stored id of the version after which the page begins.
+fn after_id(sight: &Sight<'_>, root: EntryId, query: &KeysQuery) -> Result<u64, StateError> {
+    let key = query.after.strip_prefix(&query.root_key);
+    let Some(key) = key.filter(|key| query.is_after_null && !key.contains('\0')) else {
+        return Ok(query.after_id);
+    };
+    ObjectName { root, key: key.to_owned() }.stored_id(sight.state, object_id::NULL)
 }
 
 /// Returns the current version of the key at which the last page ended, if that page lacked it. A

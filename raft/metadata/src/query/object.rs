@@ -2,7 +2,7 @@
 
 use super::{Found, absent};
 use crate::state::access::reach::Sight;
-use crate::state::buckets::object::ObjectName;
+use crate::state::buckets::object::{FoundVersion, ObjectName};
 use crate::state::buckets::{hold, root_rules};
 use crate::state::files::entry;
 use crate::state::implicit::KEY_NOTE;
@@ -19,7 +19,7 @@ pub(super) fn version(sight: &Sight<'_>, query: &ObjectQuery) -> Result<ObjectAn
     let name = ObjectName::of(sight, query.path.as_ref(), query.is_folder)?;
     let mut answer = ObjectAnswer { is_versioned: name.is_some(), ..ObjectAnswer::default() };
     if let Some(name) = name
-        && let Some(mut found) = name.find(sight, query.id)?
+        && let Some(mut found) = find(sight, &name, query.id)?
     {
         answer.version = Some(found.kept.shown(found.id));
         answer.hold = read::get(sight.state, &hold::key_of(&name, found.id))?;
@@ -36,9 +36,10 @@ pub(super) fn open(
     id: u64,
 ) -> Result<Result<ContentAnswer, Absence>, StateError> {
     let missing = Absence { unavailable_version: true, ..Absence::default() };
-    let Some(found) = name.find(sight, Some(id))? else { return Ok(Err(missing)) };
+    let Some(found) = find(sight, name, Some(id))? else { return Ok(Err(missing)) };
+    let id = found.id;
     if found.kept.is_marker() {
-        return Ok(Err(Absence { marker: id, ..missing }));
+        return Ok(Err(Absence { marker: id, is_null_marker: found.kept.is_null, ..missing }));
     }
     if !found.trail.allows(sight.content_needs()) {
         return Ok(Err(Absence { forbidden: true, ..Absence::default() }));
@@ -52,7 +53,23 @@ pub(super) fn open(
     Ok(Ok(ContentAnswer { entry: Some(entry), version, ..ContentAnswer::default() }))
 }
 
-/// Returns the id of the marker on top of a key, or 0.
-pub(super) fn marker(sight: &Sight<'_>, name: &ObjectName) -> Result<u64, StateError> {
-    Ok(name.find(sight, None)?.filter(|found| found.kept.is_marker()).map_or(0, |found| found.id))
+/// Names the marker on top of a key, if there is one.
+pub(super) fn add_marker(
+    sight: &Sight<'_>,
+    name: &ObjectName,
+    absence: &mut Absence,
+) -> Result<(), StateError> {
+    if let Some(found) = name.find(sight, None)?.filter(|found| found.kept.is_marker()) {
+        absence.marker = found.id;
+        absence.is_null_marker = found.kept.is_null;
+    }
+    Ok(())
+}
+
+fn find(
+    sight: &Sight<'_>,
+    name: &ObjectName,
+    id: Option<u64>,
+) -> Result<Option<FoundVersion>, StateError> {
+    name.find(sight, id.map(|id| name.stored_id(sight.state, id)).transpose()?)
 }

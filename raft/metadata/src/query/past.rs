@@ -337,6 +337,7 @@ pub(super) fn show(
         visible_since: 0,
         expiry: None,
         object_id: None,
+        is_null: false,
     })
 }
 

@@ -76,7 +76,7 @@ pub(crate) fn set(
     let (_, place) = tree::by_id(transaction, folder)?;
     let key = CurrentKey::new(read::stored_id(&place.parent, "a parent id")?, &place.name);
     let current = read::expect(transaction.state(), &key)?;
-    transaction.put(&key, &CurrentRecord { implicit, object_id: 0, ..current });
+    transaction.put(&key, &CurrentRecord { implicit, object_id: 0, is_null: false, ..current });
     Ok(())
 }
 

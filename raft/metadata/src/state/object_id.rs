@@ -3,7 +3,10 @@
 
 use skep_placement::ids::VersionId;
 
-/// The id of a version that is older than its bucket's versioning.
+use crate::wire::meta::v1::ObjectVersion;
+
+/// The id of a version that is older than its bucket's versioning. It also names the version that
+/// has replaced that one during a suspension.
 pub const NULL: u64 = 0;
 
 /// The first half of a UUID of version 8. No drawn id has that version.
@@ -25,4 +28,12 @@ pub fn text(id: u64) -> String {
 #[must_use]
 pub fn of_version(version: &[u8]) -> Option<u64> {
     version.strip_prefix(&PREFIX.to_be_bytes())?.try_into().ok().map(u64::from_be_bytes)
+}
+
+impl ObjectVersion {
+    /// Returns the id by which clients know this version.
+    #[must_use]
+    pub fn public_id(&self) -> u64 {
+        if self.is_null { NULL } else { self.id }
+    }
 }

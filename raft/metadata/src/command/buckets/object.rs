@@ -1,10 +1,12 @@
 //! Writes and deletes the keys of a versioned bucket, whose rows `state::buckets::object`
 //! describes.
 //!
-//! Invariant: the command that supersedes a version keeps it. Only [`delete_version`] ends one.
+//! Invariant: the command that supersedes a version keeps it. Only [`delete_version`] ends one,
+//! and a [`suspension`] the former `null`.
 
 mod promotion;
 mod rows;
+mod suspension;
 
 use bytes::Bytes;
 
@@ -24,8 +26,8 @@ use crate::state::transaction::Transaction;
 use crate::state::{limits, object_id};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
-    CurrentRecord, DeleteEntry, Done, EntryPath, HoldChange, KeptVersion, RejectionCode, RemoveKey,
-    TagVersion,
+    CurrentRecord, DeleteEntry, Done, EntryPath, HoldChange, KeptVersion, ObjectVersion,
+    RejectionCode, RemoveKey, TagVersion,
 };
 
 /// Returns the key of an S3 command if it is versioned, and then lets the command change it.
@@ -58,18 +60,28 @@ pub(crate) fn write(
     let current = name.current(transaction.state())?;
     supersede(transaction, &name, current.as_ref())?;
     let mut done = put(transaction)?;
-    let written = finish_write(transaction, &name)?;
+    let is_null = suspension::writes_null(transaction, &name)?;
+    let version = ObjectVersion { id: transaction.stamp(), is_null, ..ObjectVersion::default() };
+    let written = finish_write(transaction, &name, version)?;
     let shown = done.entry.as_mut().filter(|shown| shown.entry == written.current.entry);
-    shown.ok_or_else(other_spelling)?.object_id = Some(transaction.stamp());
+    let shown = shown.ok_or_else(other_spelling)?;
+    shown.object_id = Some(transaction.stamp());
+    shown.is_null = is_null;
+    if is_null {
+        suspension::replace_null(transaction, &name)?;
+    }
     Ok(done)
 }
 
 /// Gives the version that has just been written its id.
-fn finish_write(transaction: &mut Transaction<'_>, name: &ObjectName) -> Result<Located, Stop> {
+fn finish_write(
+    transaction: &mut Transaction<'_>,
+    name: &ObjectName,
+    version: ObjectVersion,
+) -> Result<Located, Stop> {
     let written = name.current(transaction.state())?.ok_or_else(other_spelling)?;
-    let stamp = transaction.stamp();
-    let mtime = if written.is_folder() { stamp } else { written.current.mtime };
-    set_id(transaction, &written, stamp, mtime)?;
+    let mtime = if written.is_folder() { version.id } else { written.current.mtime };
+    set_id(transaction, &written, version, mtime)?;
     Ok(written)
 }
 
@@ -80,11 +92,17 @@ fn other_spelling() -> Stop {
 fn set_id(
     transaction: &mut Transaction<'_>,
     located: &Located,
-    object_id: u64,
+    version: ObjectVersion,
     mtime: u64,
 ) -> Result<(), StateError> {
     if let Some((parent, name)) = &located.place {
-        let record = CurrentRecord { object_id, mtime, implicit: false, ..located.current.clone() };
+        let record = CurrentRecord {
+            object_id: version.id,
+            is_null: version.is_null,
+            mtime,
+            implicit: false,
+            ..located.current.clone()
+        };
         tree::put_current(transaction, &CurrentKey::new(*parent, name), &record)?;
     }
     Ok(())
@@ -123,6 +141,7 @@ pub(crate) fn remove(
         precondition::check(transaction, condition, current.as_ref(), None)?;
         return put_marker(transaction, name, &command.removable);
     };
+    let id = if command.is_exact_id { id } else { suspension::stored_id(transaction, name, id)? };
     let found = required(transaction, name, Some(id))?;
     if found.kept.superseded_at == 0 {
         promotion::check_restrictions(transaction, name, id, command.restricted.as_ref())?;
@@ -148,7 +167,8 @@ pub(crate) fn put_marker(
     let id = transaction.stamp();
     let current = name.current(transaction.state())?;
     let entries = supersede(transaction, name, current.as_ref())?;
-    let marker = KeptVersion { entries, ..KeptVersion::default() };
+    let is_null = suspension::writes_null(transaction, name)?;
+    let marker = KeptVersion { entries, is_null, ..KeptVersion::default() };
     let done = if let Some(current) = &current {
         take_out(transaction, current, removable)?
     } else {
@@ -156,6 +176,9 @@ pub(crate) fn put_marker(
         Done::default()
     };
     rows::add(transaction, name, id, &marker)?;
+    if is_null {
+        suspension::replace_null(transaction, name)?;
+    }
     Ok(Done { object: Some(marker.shown(id)), ..done })
 }
 
@@ -170,6 +193,9 @@ pub(crate) fn delete_version(
     let FoundVersion { kept, current, trail, .. } = required(transaction, name, Some(id))?;
     check(&trail, bits::REMOVE)?;
     hold::release(transaction, name, id)?;
+    if kept.is_null {
+        transaction.delete(&name.null_row());
+    }
     if current.is_none() {
         rows::remove(transaction, name, id, &kept)?;
     }
@@ -235,6 +261,7 @@ pub(crate) fn changeable(
     name: &ObjectName,
     id: Option<u64>,
 ) -> Result<FoundVersion, Stop> {
+    let id = id.map(|id| suspension::stored_id(transaction, name, id)).transpose()?;
     let found = required(transaction, name, id)?;
     match &found.current {
         Some(current) => lock::check_change(transaction, current)?,

@@ -1,6 +1,7 @@
 //! Changes the rules of a bucket's root.
 //!
-//! Invariants: versioning ends only with the root, and versioned roots do not nest.
+//! Invariants: versioning ends only with the root, versioned roots do not nest, and no root is both
+//! locked and suspended.
 
 use prost::Message;
 
@@ -32,12 +33,17 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetRootRules) -> 
     match required(command.part.as_ref(), "rule")? {
         Part::Versioned(true) => enable_versioning(transaction, &root, &mut rules)?,
         Part::Versioned(false) => return Err(invalid("versioning cannot be suspended")),
+        Part::Suspended(false) => return Err(invalid("enable versioning to end its suspension")),
+        Part::Suspended(true) if rules.lock.is_some() => {
+            return Err(invalid("a bucket with object lock stays versioned"));
+        }
+        Part::Suspended(true) => rules.is_suspended = true,
         Part::Expiry(expiry) if expiry.encoded_len() > limits::EXPIRY_RULES_BYTES_MAX => {
             return Err(invalid("the rules of expiry are too large"));
         }
         Part::Expiry(expiry) => rules.expiry = (expiry.encoded_len() != 0).then(|| expiry.clone()),
         Part::Lock(lock) => {
-            hold::check_rule(lock, rules.versioned)?;
+            hold::check_rule(lock, rules.versioned && !rules.is_suspended)?;
             rules.lock = Some(*lock);
         }
     }
@@ -54,6 +60,7 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetRootRules) -> 
 pub(crate) fn described(command: &SetRootRules) -> String {
     let part = match command.part {
         Some(Part::Versioned(_)) => "versioning",
+        Some(Part::Suspended(_)) => "suspension of versioning",
         Some(Part::Expiry(_)) => "expiry",
         Some(Part::Lock(_)) => "object lock",
         None => "nothing",
@@ -66,6 +73,7 @@ fn enable_versioning(
     root: &Located,
     rules: &mut RootRules,
 ) -> Result<(), Stop> {
+    rules.is_suspended = false;
     if rules.versioned {
         return Ok(());
     }

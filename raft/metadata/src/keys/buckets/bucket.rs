@@ -39,3 +39,14 @@ state_key!(
         id: u64,
     } in Data, Version as FormerRows holds FormerRows
 );
+
+state_key!(
+    /// Holds the id of a key's version or marker `null`, if that was written during a suspension.
+    #[non_exhaustive]
+    NullVersionKey {
+        /// The id of the versioned root.
+        root: EntryId,
+        /// The S3 key.
+        key: TerminatedName,
+    } in Data, Version as NullVersion holds u64
+);

@@ -5,20 +5,23 @@
 //! - A kept version has its own reference on its content. So no versioning policy, end of the
 //!   history or purge can take it: they see only the rows that it has left in the tree.
 //! - A key's latest version is in the tree, or is a marker.
+//! - At most one version or marker of a key is called `null`: the one with the id 0, or the one
+//!   that its [`NullVersionKey`] names.
 
 use std::collections::BTreeMap;
 
 use skep_placement::ids::EntryId;
 
 use crate::keys::{
-    ByIdKey, CurrentKey, Descending, EntryMetaKey, KeptKey, TerminatedName, VersionKey,
+    ByIdKey, CurrentKey, Descending, EntryMetaKey, KeptKey, NullVersionKey, TerminatedName,
+    VersionKey,
 };
 use crate::state::access::reach::{Sight, Trail};
 use crate::state::buckets::root_rules;
 use crate::state::files::path::{self, Located};
 use crate::state::files::tree;
 use crate::state::rights::bits;
-use crate::state::{implicit, read};
+use crate::state::{implicit, object_id, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{
     BinRole, CurrentRecord, EntryKind, EntryPath, KeptVersion, ObjectVersion, VersionRecord,
@@ -59,7 +62,8 @@ impl KeptVersion {
     }
 
     pub(crate) fn shown(&self, id: u64) -> ObjectVersion {
-        ObjectVersion { id, is_marker: self.is_marker(), is_latest: self.superseded_at == 0 }
+        let is_latest = self.superseded_at == 0;
+        ObjectVersion { id, is_marker: self.is_marker(), is_latest, is_null: self.is_null }
     }
 }
 
@@ -94,6 +98,18 @@ impl ObjectName {
 
     pub(crate) fn kept(&self, id: u64) -> KeptKey {
         KeptKey { root: self.root, key: TerminatedName(self.key.clone()), id: Descending(id) }
+    }
+
+    pub(crate) fn null_row(&self) -> NullVersionKey {
+        NullVersionKey { root: self.root, key: TerminatedName(self.key.clone()) }
+    }
+
+    /// Returns the id under which a version is stored. It differs only for a later `null`.
+    pub(crate) fn stored_id(&self, state: &dyn ReadState, id: u64) -> Result<u64, StateError> {
+        if id != object_id::NULL {
+            return Ok(id);
+        }
+        Ok(read::get(state, &self.null_row())?.unwrap_or(id))
     }
 
     pub(crate) fn newest_kept(
@@ -163,7 +179,8 @@ impl ObjectName {
             }
         }
         let entries = self.entries_to(current);
-        Ok(KeptVersion { version: Some(version), superseded_at: 0, entries, notes })
+        let is_null = current.current.is_null;
+        Ok(KeptVersion { version: Some(version), superseded_at: 0, entries, notes, is_null })
     }
 
     /// Describes a version or marker as if it were in the tree.
@@ -175,6 +192,7 @@ impl ObjectName {
             kind: kind.into(),
             bin_role: BinRole::Ordinary.into(),
             object_id: id,
+            is_null: kept.is_null,
             ..tree::current_of(kept.entry(), version, version.created_at)
         }
     }

@@ -68,6 +68,7 @@ pub(crate) fn show_record(
         visible_since: 0,
         expiry: None,
         object_id: Some(current.object_id).filter(|id| *id != 0),
+        is_null: current.is_null,
     })
 }
 

@@ -2,6 +2,8 @@
 
 #[path = "versioning/bucket.rs"]
 mod bucket;
+#[path = "versioning/suspension.rs"]
+mod suspension;
 
 use std::collections::BTreeMap;
 
@@ -57,7 +59,12 @@ impl Model {
         for (key, all) in self.0.iter().filter(|(key, _)| key.starts_with(prefix)) {
             let end = key[prefix.len()..].find(delimiter).filter(|_| !delimiter.is_empty());
             for (age, (id, text)) in all.iter().rev().enumerate() {
-                let own = ObjectVersion { id: *id, is_marker: text.is_none(), is_latest: age == 0 };
+                let own = ObjectVersion {
+                    id: *id,
+                    is_marker: text.is_none(),
+                    is_latest: age == 0,
+                    is_null: false,
+                };
                 rows.push(match end {
                     Some(end) => (key[..=prefix.len() + end].to_owned(), None),
                     None => ((*key).to_owned(), Some(own)),

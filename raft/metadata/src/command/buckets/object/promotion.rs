@@ -87,7 +87,8 @@ fn promote(
     for (namespace, json) in &kept.notes {
         note::write(transaction, located.entry, namespace, Some(json.clone()))?;
     }
-    set_id(transaction, &located, id, kept.version.as_ref().map_or(0, |version| version.mtime))?;
+    let mtime = kept.version.as_ref().map_or(0, |version| version.mtime);
+    set_id(transaction, &located, kept.shown(id), mtime)?;
     Ok(rows::remove(transaction, name, id, kept)?)
 }
 

@@ -22,7 +22,11 @@ pub(super) struct Bucket {
 
 impl Bucket {
     pub(super) fn new() -> Self {
-        let mut group = Group::datasource_at(Level::THREE);
+        Self::at(Level::THREE)
+    }
+
+    pub(super) fn at(level: Level) -> Self {
+        let mut group = Group::datasource_at(level);
         group.mkdir("top").unwrap();
         let root = group.id();
         let create = meta::CreateFolder {
@@ -36,12 +40,15 @@ impl Bucket {
     }
 
     pub(super) fn enable(&mut self) {
-        let part = Some(set_root_rules::Part::Versioned(true));
-        let set = meta::SetRootRules { root: self.root.clone(), part };
-        self.change(key_command::What::SetRules(set)).unwrap();
+        self.set_rule(set_root_rules::Part::Versioned(true)).unwrap();
     }
 
-    fn path(&self, key: &str) -> Option<EntryPath> {
+    pub(super) fn set_rule(&mut self, part: set_root_rules::Part) -> Result<Done, Rejection> {
+        let set = meta::SetRootRules { root: self.root.clone(), part: Some(part) };
+        self.change(key_command::What::SetRules(set))
+    }
+
+    pub(super) fn path(&self, key: &str) -> Option<EntryPath> {
         Some(EntryPath::new(self.root.clone(), path(key)?.names))
     }
 
