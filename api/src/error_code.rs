@@ -327,6 +327,8 @@ pub struct Failure {
     pub(crate) items_done: u32,
     /// The id of the delete marker that was found instead of a version, or 0.
     pub(crate) marker: u64,
+    /// True if that marker is called `null`.
+    pub(crate) is_null_marker: bool,
 }
 
 /// The item of a refused request, for the audit log.
@@ -363,6 +365,7 @@ impl Failure {
             item: None,
             items_done: 0,
             marker: 0,
+            is_null_marker: false,
         }
     }
 

@@ -9,6 +9,7 @@
 
 mod address;
 mod body;
+mod bucket_tags;
 mod buckets;
 mod call;
 mod cec_retries;
@@ -143,6 +144,7 @@ async fn perform(call: &Call, body: &mut RequestBody) -> S3Result {
         Operation::Bucket(operation) => Box::pin(on_bucket(operation, call, body)).await,
         Operation::ListBuckets => buckets::list(call),
         Operation::CreateBucket => boxed(|| buckets::create(call, body)).await,
+        Operation::Listen => left_out::not_offered("notifications of events"),
         Operation::LeftOut => left_out::operation(call),
     }
 }
@@ -170,6 +172,9 @@ async fn on_bucket(operation: OnBucket, call: &Call, body: &mut RequestBody) -> 
         OnBucket::PutVersioning => boxed(|| versioning::put(call, body)).await,
         OnBucket::GetObjectLock => boxed(|| object_lock::get_configuration(call)).await,
         OnBucket::PutObjectLock => boxed(|| object_lock::put_configuration(call, body)).await,
+        OnBucket::GetTags => bucket_tags::get(call),
+        OnBucket::PutTags => boxed(|| bucket_tags::put(call, body)).await,
+        OnBucket::DeleteTags => boxed(|| bucket_tags::delete(call)).await,
         OnBucket::GetEncryption => Ok(encryption::get(call)),
         OnBucket::PutEncryption => boxed(|| encryption::put(call, body)).await,
         OnBucket::DeleteEncryption => Ok(encryption::delete()),

@@ -34,6 +34,8 @@ pub const S3_METADATA_BYTES: usize = 2 * 1024;
 pub const S3_HEADERS_BYTES: usize = 8 * 1024;
 /// The maximum number of tags on an object.
 pub const S3_TAGS: usize = 10;
+/// The maximum number of tags on a bucket.
+pub(crate) const S3_BUCKET_TAGS: usize = 50;
 /// The maximum length of a tag's key.
 pub const S3_TAG_KEY_CHARACTERS: usize = 128;
 /// The maximum length of a tag's value.

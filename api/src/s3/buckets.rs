@@ -12,9 +12,8 @@ use super::address::JOINT_BUCKETS;
 use super::body::RequestBody;
 use super::call::Call;
 use super::failure::{S3Failure, S3Result, refuse};
-use super::object_lock;
-use super::xml;
-use super::xml::request::{self, SentRegion};
+use super::xml::request::{self, SentBucket};
+use super::{bucket_tags, object_lock, xml};
 use crate::error_code::ErrorCode;
 use crate::service::objects::{buckets, holds};
 
@@ -54,25 +53,30 @@ pub(super) fn list(call: &Call) -> S3Result {
 
 pub(super) async fn create(call: &Call, body: &mut RequestBody) -> S3Result {
     let wants_lock = object_lock::is_wanted(call)?;
-    let response = ensure(call, body).await?;
+    let text = body.read(call).await?;
+    let sent = if text.is_empty() { SentBucket::default() } else { request::parse(text).await? };
+    let tags = bucket_tags::checked(sent.tags)?;
+    let response = ensure(call, &sent.region).await?;
     if wants_lock {
         let locked = Box::pin(holds::lock_new(&call.caller, &call.address.bucket)).await;
         locked
             .map_err(S3Failure::mapping(ErrorCode::AlreadyExists, Code::BucketAlreadyOwnedByYou))?;
     }
+    if !tags.is_empty() {
+        let caller = call.caller.refreshed(&call.caller.context().continued()).await?;
+        Box::pin(bucket_tags::replace(call, &caller, &tags)).await?;
+    }
     Ok(response)
 }
 
-async fn ensure(call: &Call, body: &mut RequestBody) -> S3Result {
-    let (name, text) = (&call.address.bucket, body.read(call).await?);
-    let SentRegion(region) =
-        if text.is_empty() { SentRegion(String::new()) } else { request::parse(text).await? };
+async fn ensure(call: &Call, region: &str) -> S3Result {
+    let name = &call.address.bucket;
     if call.address.is_joint() || buckets::is_writable(&call.caller, name)? {
         return Ok(StatusCode::OK.into_response());
     }
     buckets::check_name(name)
         .map_err(S3Failure::mapping(ErrorCode::NameInvalid, Code::InvalidBucketName))?;
-    let created = buckets::create(&call.caller, name, &region).await;
+    let created = buckets::create(&call.caller, name, region).await;
     created.map_err(S3Failure::mapping(ErrorCode::AlreadyExists, Code::BucketAlreadyExists))?;
     Ok([(LOCATION, format!("/{name}"))].into_response())
 }

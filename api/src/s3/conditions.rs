@@ -5,7 +5,8 @@
 
 use http::HeaderMap;
 use s3s::S3ErrorCode as Code;
-use skep_metadata::wire::meta::v1::{CurrentRecord, Precondition};
+use skep_metadata::level::Level;
+use skep_metadata::wire::meta::v1::{CurrentRecord, Precondition, RemoveKey};
 use skep_placement::ids::VersionId;
 
 use super::call::{header, number, set_header};
@@ -63,18 +64,25 @@ impl<'a> ExpectedObject<'a> {
     }
 
     /// Like [`Self::check`], for a deletion. A version that a versioned bucket knows by its id
-    /// never changes, so its deletion needs no condition.
+    /// never changes, so its deletion needs no condition. Only the name `null` can pass to another
+    /// one, so `removal` is pinned to the version that was compared.
     pub(super) async fn check_version(
         &self,
         caller: &Caller,
         object: &ObjectPath,
         version: Option<VersionId>,
+        removal: &mut RemoveKey,
     ) -> S3Result<Option<Precondition>> {
         if version.is_some()
             && *self != Self::default()
             && let Some(found) = Box::pin(objects::versioned::find(caller, object, version)).await?
         {
             found.record.iter().try_for_each(|record| self.compare(record))?;
+            if removal.object_id.is_some() && caller.service().metadata().level() >= Level::FOUR {
+                // No version has the highest id.
+                removal.object_id = Some(found.version.map_or(u64::MAX, |it| it.id));
+                removal.is_exact_id = true;
+            }
             return Ok(None);
         }
         self.check(caller, object).await

@@ -98,7 +98,7 @@ fn properties_of_copy(call: &Call, source: &StoredObject) -> S3Result<VersionPro
 }
 
 fn copied(mut headers: HeaderMap, entry: Entry, multipart_etag: String) -> Response {
-    headers.extend(version_id::of_write(entry.object_id));
+    headers.extend(version_id::of_write(version_id::of_entry(&entry)));
     lifecycle::announce(&mut headers, &entry);
     let Entry { md5, version, mtime, checksum, .. } = entry;
     let etag = etag_of(&CurrentRecord { md5, version, multipart_etag, ..CurrentRecord::default() });

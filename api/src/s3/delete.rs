@@ -28,7 +28,7 @@ type Removed = S3Result<Option<ObjectVersion>>;
 pub(super) async fn one(call: &Call) -> S3Result {
     let expected = ExpectedObject::of(&call.headers)?;
     let removed = remove(call, &call.caller, &call.address, call.version()?, &expected).await?;
-    let mut headers = call.version_header(removed.map(|it| it.id));
+    let mut headers = call.version_header(removed.map(|it| it.public_id()));
     if removed.is_some_and(|it| it.is_marker) {
         set_header(&mut headers, version_id::MARKER_HEADER, "true");
     }
@@ -62,7 +62,7 @@ pub(super) async fn many(call: &Call, body: &mut RequestBody) -> S3Result {
                     key,
                     version_id,
                     delete_marker: marker.map(|_| true),
-                    delete_marker_version_id: marker.map(|it| version_id::shown(it.id)),
+                    delete_marker_version_id: marker.map(|it| version_id::shown(it.public_id())),
                 });
             }
             Err(failure) => {
@@ -117,15 +117,12 @@ async fn remove(
     }
     let removal = async {
         let object = address.source(caller)?;
-        let condition = expected.check_version(caller, &object, version).await?;
         let object_id = version.and_then(|it| object_id::of_version(&it.0));
+        let bypass_governance = object_id.is_some() && object_lock::bypasses_governance(call);
+        let mut wanted = RemoveKey { object_id, bypass_governance, ..RemoveKey::default() };
+        let condition = expected.check_version(caller, &object, version, &mut wanted).await?;
         let removed = match version.filter(|_| object_id.is_none()) {
-            None => {
-                let bypass_governance =
-                    object_id.is_some() && object_lock::bypasses_governance(call);
-                let wanted = RemoveKey { object_id, bypass_governance, ..RemoveKey::default() };
-                objects::remove(caller, &object, condition, wanted).await
-            }
+            None => objects::remove(caller, &object, condition, wanted).await,
             Some(_) if object.is_folder => Ok(None),
             Some(version) => {
                 let proof = caller.at::<WriteContent>(&object.path)?;

@@ -4,6 +4,7 @@ use axum::response::{IntoResponse, Response};
 use http::header::{ALLOW, LAST_MODIFIED, RETRY_AFTER};
 use http::{HeaderMap, StatusCode};
 use s3s::S3ErrorCode as Code;
+use skep_metadata::state::object_id;
 
 use super::buckets::REGION;
 use super::call::set_header;
@@ -90,7 +91,8 @@ impl S3Failure {
 
     fn describe_marker(&self, headers: &mut HeaderMap) {
         set_header(headers, version_id::MARKER_HEADER, "true");
-        set_header(headers, version_id::HEADER, &version_id::shown(self.cause.marker));
+        let id = if self.cause.is_null_marker { object_id::NULL } else { self.cause.marker };
+        set_header(headers, version_id::HEADER, &version_id::shown(id));
         if self.code == Code::MethodNotAllowed {
             set_header(headers, ALLOW, "DELETE");
             let written = http_date::format(seconds(self.cause.marker));

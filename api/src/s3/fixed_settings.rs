@@ -12,8 +12,8 @@ use super::left_out;
 use super::xml::request::{self, RequestXml};
 
 /// The settings that no bucket has, and that can be deleted.
-const ABSENT: [&str; 6] =
-    ["cors", "ownershipControls", "publicAccessBlock", "replication", "tagging", "website"];
+const ABSENT: [&str; 5] =
+    ["cors", "ownershipControls", "publicAccessBlock", "replication", "website"];
 
 pub(super) async fn answer(call: &Call, body: &mut RequestBody) -> S3Result {
     match (call.method.as_str(), call.selector()) {
@@ -40,7 +40,6 @@ impl RequestXml for SentDefault {
             "NotificationConfiguration" => ("notification", None),
             "PublicAccessBlockConfiguration" => ("publicAccessBlock", Some("false")),
             "RequestPaymentConfiguration" => ("requestPayment", Some("BucketOwner")),
-            "Tagging" => ("tagging", Some("")),
             _ => return Ok(Self(None)),
         };
         let is_default = root.children().filter(Node::is_element).all(|field| {

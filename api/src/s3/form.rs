@@ -94,7 +94,8 @@ async fn read_fields(
 
 fn signature_in(fields: &FormFields) -> S3Result<FormSignature<'_>> {
     let has_any = |names: [&str; 3]| names.iter().any(|name| fields.get(name).is_some());
-    if has_any(["x-amz-algorithm", "x-amz-credential", "x-amz-signature"]) {
+    let is_v2 = fields.get("signature").is_some() && fields.get("x-amz-signature").is_none();
+    if !is_v2 && has_any(["x-amz-algorithm", "x-amz-credential", "x-amz-signature"]) {
         if fields.required("x-amz-algorithm")? != "AWS4-HMAC-SHA256" {
             return refuse(Code::InvalidArgument, "x-amz-algorithm must be AWS4-HMAC-SHA256");
         }

@@ -40,6 +40,8 @@ const SWITCHES: [&str; 5] = [
     "x-minio-extract",
     "x-oss-forbid-overwrite",
 ];
+/// The canned ACLs that let others read, and so ask for nothing where everybody can.
+const READING_ACLS: [&str; 3] = ["authenticated-read", "aws-exec-read", "public-read"];
 const NO_ACLS: &str = "Skep has no ACLs; grant rights on the workspace, or set a bucket policy";
 
 pub(super) fn operation(call: &Call) -> S3Result {
@@ -74,9 +76,9 @@ fn check_header(call: &Call, name: &str, value: &str) -> S3Result<()> {
     let is_on = !value.eq_ignore_ascii_case("false");
     match (name, value) {
         (_, "")
-        | ("x-amz-acl", "private" | "bucket-owner-full-control")
+        | ("x-amz-acl", "private" | "bucket-owner-read" | "bucket-owner-full-control")
         | ("x-amz-storage-class", xml::STANDARD | "REDUCED_REDUNDANCY") => Ok(()),
-        ("x-amz-acl", "public-read") if is_public_read(call) => Ok(()),
+        ("x-amz-acl", acl) if READING_ACLS.contains(&acl) && is_public_read(call) => Ok(()),
         ("x-amz-acl", acl) if acl.ends_with("-read") || acl.ends_with("-write") => {
             refuse(Code::NotImplemented, NO_ACLS)
         }
@@ -113,7 +115,7 @@ fn is_draft(call: &Call, mode: &str) -> bool {
     is_write && call.address.bucket == "io" && mode.trim().eq_ignore_ascii_case("true")
 }
 
-fn not_offered<T>(what: &str) -> S3Result<T> {
+pub(super) fn not_offered<T>(what: &str) -> S3Result<T> {
     refuse(Code::NotImplemented, format!("Skep does not offer {what}"))
 }
 
@@ -137,7 +139,6 @@ pub(super) fn setting(call: &Call) -> S3Result {
         "ownershipControls" => "OwnershipControlsNotFoundError",
         "publicAccessBlock" => "NoSuchPublicAccessBlockConfiguration",
         "replication" => "ReplicationConfigurationNotFoundError",
-        "tagging" => "NoSuchTagSet",
         "website" => "NoSuchWebsiteConfiguration",
         _ => return operation(call),
     };

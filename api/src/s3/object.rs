@@ -51,7 +51,7 @@ impl StoredObject {
             let kind = media_type(&file.version.media_type, &address.key);
             let properties = file.version.properties.clone().unwrap_or_default();
             let (etag, mtime) = (etag_of(&record_of(&file.version)), file.mtime());
-            (Self { id: file.object_id(), file: Some(file), etag, mtime, properties }, kind)
+            (Self { id: file.public_id(), file: Some(file), etag, mtime, properties }, kind)
         } else {
             let objects::FolderKey { record: folder, properties, id } =
                 Box::pin(objects::folder(caller, &object, request.version)).await?;

@@ -65,14 +65,15 @@ pub(super) async fn get_configuration(call: &Call) -> S3Result {
 
 pub(super) async fn put_configuration(call: &Call, body: &mut RequestBody) -> S3Result {
     let rule: LockRule = request::parse(body.read(call).await?).await?;
-    if !rules_of(call).await?.versioned {
+    let rules = rules_of(call).await?;
+    if !rules.versioned || rules.is_suspended {
         return refuse(Code::InvalidBucketState, "enable the bucket's versioning first");
     }
     holds::set_rule(&call.caller, &call.address.bucket, rule).await?;
     Ok(StatusCode::OK.into_response())
 }
 
-async fn rules_of(call: &Call) -> S3Result<RootRules> {
+pub(super) async fn rules_of(call: &Call) -> S3Result<RootRules> {
     if call.address.is_joint() {
         return Ok(RootRules::default());
     }

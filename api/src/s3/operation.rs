@@ -66,6 +66,8 @@ pub(super) enum Operation {
     CreateBucket,
     Bucket(OnBucket),
     Object(OnObject),
+    /// MinIO's stream of events, which must not get a listing.
+    Listen,
     /// Any other request without a bucket, or a change that names two operations.
     LeftOut,
 }
@@ -94,6 +96,9 @@ pub(super) enum OnBucket {
     PutVersioning,
     GetObjectLock,
     PutObjectLock,
+    GetTags,
+    PutTags,
+    DeleteTags,
     GetEncryption,
     PutEncryption,
     DeleteEncryption,
@@ -138,6 +143,7 @@ impl Operation {
             return Self::Object(OnObject::of(method, selector, &parts.headers));
         }
         match (method, selector) {
+            ("GET", "") if parameters.get("events").is_some() => Self::Listen,
             ("GET", _) if address.bucket.is_empty() => Self::ListBuckets,
             _ if address.bucket.is_empty() => Self::LeftOut,
             ("PUT", "") => Self::CreateBucket,
@@ -170,6 +176,9 @@ impl OnBucket {
             ("PUT", "versioning") => Self::PutVersioning,
             ("GET", "object-lock") => Self::GetObjectLock,
             ("PUT", "object-lock") => Self::PutObjectLock,
+            ("GET", "tagging") => Self::GetTags,
+            ("PUT", "tagging") => Self::PutTags,
+            ("DELETE", "tagging") => Self::DeleteTags,
             ("GET", "encryption") => Self::GetEncryption,
             ("PUT", "encryption") => Self::PutEncryption,
             ("DELETE", "encryption") => Self::DeleteEncryption,

@@ -33,7 +33,7 @@ pub(super) async fn object(call: &Call, body: &mut RequestBody) -> S3Result {
     let entry = write.store(call, payload).await?;
     let mut response = stored(&entry.md5, checksum.get().map_or("", String::as_str));
     lifecycle::announce(response.headers_mut(), &entry);
-    Ok((version_id::of_write(entry.object_id), response).into_response())
+    Ok((version_id::of_write(version_id::of_entry(&entry)), response).into_response())
 }
 
 /// Builds the response for a stored object or part.

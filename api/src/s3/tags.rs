@@ -42,13 +42,19 @@ async fn replace(call: &Call, tags: BTreeMap<String, String>) -> S3Result<Option
 
 /// Applies Amazon's limits to a list of keys and values.
 pub(super) fn checked(sent: Vec<(String, String)>) -> S3Result<BTreeMap<String, String>> {
+    if sent.len() > S3_TAGS {
+        return refuse(Code::InvalidTag, format!("an object has at most {S3_TAGS} tags"));
+    }
+    each_checked(sent)
+}
+
+/// Applies those of the limits that objects and buckets share.
+pub(super) fn each_checked(sent: Vec<(String, String)>) -> S3Result<BTreeMap<String, String>> {
     let count = sent.len();
     let tags = BTreeMap::from_iter(sent);
     let fits =
         |text: &str, most: usize| text.chars().count() <= most && !text.contains(char::is_control);
-    let why = if count > S3_TAGS {
-        format!("an object has at most {S3_TAGS} tags")
-    } else if tags.len() < count {
+    let why = if tags.len() < count {
         "two tags have the same key".to_owned()
     } else if tags.keys().any(|key| key.is_empty() || !fits(key, S3_TAG_KEY_CHARACTERS)) {
         format!("a tag's key has 1 to {S3_TAG_KEY_CHARACTERS} printable characters")

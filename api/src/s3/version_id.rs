@@ -5,6 +5,7 @@ use s3s::S3ErrorCode as Code;
 use skep_metadata::level::Level;
 use skep_metadata::state::object_id;
 pub(super) use skep_metadata::state::object_id::text as shown;
+use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::VersionId;
 
 use super::call::set_header;
@@ -39,7 +40,12 @@ pub(super) fn header(name: &'static str, id: Option<u64>, sent: Option<&str>) ->
     headers
 }
 
-/// Returns the header that names a new version.
+/// Returns the header that names a new version, unless that is `null`.
 pub(super) fn of_write(id: Option<u64>) -> HeaderMap {
-    header(HEADER, id, None)
+    header(HEADER, id.filter(|id| *id != object_id::NULL), None)
+}
+
+/// Returns the id of a version that has just been written, unless it is `null`.
+pub(super) fn of_entry(entry: &Entry) -> Option<u64> {
+    entry.object_id.filter(|_| !entry.is_null)
 }

@@ -4,11 +4,13 @@ use axum::response::IntoResponse;
 use http::StatusCode;
 use roxmltree::Node;
 use s3s::S3ErrorCode as Code;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::set_root_rules::Part;
 
 use super::body::RequestBody;
 use super::call::Call;
 use super::failure::{S3Result, refuse};
+use super::object_lock::rules_of;
 use super::xml::request::{self, RequestXml, check_name, text};
 use super::xml::{self, malformed};
 use crate::service::objects::{buckets, rules};
@@ -16,11 +18,12 @@ use crate::service::objects::{buckets, rules};
 const ROOT: &str = "VersioningConfiguration";
 
 pub(super) async fn get(call: &Call) -> S3Result {
-    let is_versioned =
-        !call.address.is_joint() && rules::get(&call.caller, &call.address.bucket).await?.versioned;
+    let rules = rules_of(call).await?;
+    let status =
+        if rules.is_suspended { Some("Suspended") } else { rules.versioned.then_some("Enabled") };
     Ok(xml::written(|out| {
         out.element_with_ns(ROOT, xml::NAMESPACE, |out| {
-            if is_versioned { out.content("Status", "Enabled") } else { Ok(()) }
+            status.map_or(Ok(()), |status| out.content("Status", status))
         })
     }))
 }
@@ -32,13 +35,18 @@ pub(super) async fn put(call: &Call, body: &mut RequestBody) -> S3Result {
         return refuse(Code::NotImplemented, "only a bucket from CreateBucket can be versioned");
     }
     buckets::configurable(caller, bucket)?;
-    if let SentStatus::Suspended = request::parse(body.read(call).await?).await? {
-        if rules::get(caller, bucket).await?.lock.is_some() {
+    let part = match request::parse(body.read(call).await?).await? {
+        SentStatus::Enabled => Part::Versioned(true),
+        SentStatus::Suspended if rules_of(call).await?.lock.is_some() => {
             return refuse(Code::InvalidBucketState, "a bucket with object lock stays versioned");
         }
-        return refuse(Code::NotImplemented, "versioning cannot be suspended");
-    }
-    rules::set(caller, bucket, Part::Versioned(true)).await?;
+        SentStatus::Suspended if caller.service().metadata().level() < Level::FOUR => {
+            let why = "versioning can be suspended once the cluster's upgrade is finished";
+            return refuse(Code::NotImplemented, why);
+        }
+        SentStatus::Suspended => Part::Suspended(true),
+    };
+    rules::set(caller, bucket, part).await?;
     Ok(StatusCode::OK.into_response())
 }
 

@@ -35,7 +35,7 @@ pub(super) async fn list(call: &Call) -> S3Result {
         ("KeyMarker", Some(options.shown(key))),
         ("VersionIdMarker", Some(version.to_owned())),
         ("NextKeyMarker", last.map(|last| options.shown(&last.key))),
-        ("NextVersionIdMarker", last.and_then(id_of)),
+        ("NextVersionIdMarker", last.and_then(marker_of)),
         ("MaxKeys", Some(options.asked.to_string())),
         ("Delimiter", options.shown_if_any(options.delimiter)),
         ("EncodingType", options.encoding.as_ref().map(|it| it.as_str().to_owned())),
@@ -63,15 +63,22 @@ async fn page(
 ) -> S3Result<KeyPage> {
     let limit = options.limit();
     let after = version_id::parse(&call.caller, version)?;
-    let with_versions = call.caller.service().metadata().level() >= Level::THREE;
+    let level = call.caller.service().metadata().level();
+    let with_versions = level >= Level::THREE;
     let after_id = after.and_then(|it| object_id::of_version(&it.0)).filter(|_| with_versions);
     let after_id = after_id.unwrap_or(object_id::NULL);
     let mut keys = Vec::new();
     if version.is_some() && after_id == object_id::NULL && key.starts_with(&*options.prefix) {
         keys = older(call, key, after, limit + 1).await?;
     }
-    let start =
-        KeysQuery { after: key.to_owned(), after_id, with_versions, ..KeysQuery::default() };
+    let is_after_null = version == Some(version_id::NULL) && level >= Level::FOUR;
+    let start = KeysQuery {
+        after: key.to_owned(),
+        after_id,
+        is_after_null,
+        with_versions,
+        ..KeysQuery::default()
+    };
     let page = options.page_from(call, start).await?;
     for listed in page.keys {
         let has_older = listed.current.as_ref().is_some_and(|it| it.version_number > 1);
@@ -117,11 +124,16 @@ fn is_latest(listed: &ListedKey) -> bool {
     listed.object.map_or(is_in_tree, |object| object.is_latest)
 }
 
+/// Returns the place of a version in the listing, which outlasts a deleted or replaced `null`.
+fn marker_of(listed: &ListedKey) -> Option<String> {
+    listed.object.map(|object| version_id::shown(object.id)).or_else(|| id_of(listed))
+}
+
 /// Returns the id of a version or marker. A common prefix has none.
 fn id_of(listed: &ListedKey) -> Option<String> {
     let old = VersionId::try_from(listed.current.as_ref()?.version.as_ref()).ok();
     Some(match (listed.object, old.filter(|_| !is_latest(listed))) {
-        (Some(object), _) => version_id::shown(object.id),
+        (Some(object), _) => version_id::shown(object.public_id()),
         (None, Some(old)) => old.to_string(),
         (None, None) => version_id::NULL.to_owned(),
     })

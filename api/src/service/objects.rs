@@ -1,11 +1,13 @@
 //! The tree as a set of keys, as S3 sees it. A file is a key, and so is a folder unless it is
 //! *implicit*: created only because other keys lead through it.
 
+pub(crate) mod bucket_tags;
 pub(crate) mod buckets;
 mod expiry_rights;
 pub(crate) mod findings;
 pub(crate) mod folders;
 pub(crate) mod holds;
+pub(crate) mod key_folder;
 mod listing;
 pub(crate) mod overview;
 pub(crate) mod public;

@@ -154,6 +154,11 @@ impl AdminParts {
             setup.login = sent.login;
             setup.chosen = sent.access_key.map(|key| (key, Secret::new(sent.secret)));
             setup.bucket = sent.bucket;
+            if let Some(limits) = sent.limits {
+                setup.login = limits.login;
+                setup.prefix = limits.prefix;
+                setup.is_read_only = limits.is_read_only;
+            }
             setup.token = token_request(request);
             let made = Box::pin(set_up_key(&self.app, call.proof()?, setup, &call.context));
             let (access_key, token) = made.await.map_err(status)?;

@@ -11,7 +11,9 @@ use super::errors::CliError;
 use super::init::read_secret;
 use super::output;
 use super::token::{TokenOptions, end, row};
-use crate::admin_rpc::wire::{AccessToken, DeleteTokenRequest, KeyPairSetup, ListTokensRequest};
+use crate::admin_rpc::wire::{
+    AccessToken, DeleteTokenRequest, KeyPairLimits, KeyPairSetup, ListTokensRequest,
+};
 
 /// The time for a creation. The first bucket waits for the voters of its datasource.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -22,6 +24,7 @@ An S3 key acts as its user. The endpoint is the address of any node, and each wo
 Examples:
   skep s3-key create alice --label backup --json --config /etc/skep/skep.toml
   skep s3-key create app --bucket media --access-key app --secret-file secret --config skep.toml
+  skep s3-key create viewer --bucket media --prefix reports --read-only --config skep.toml
   skep s3-key list alice --config /etc/skep/skep.toml
   skep s3-key delete SKEP… --config /etc/skep/skep.toml";
 
@@ -78,6 +81,12 @@ struct SetupOptions {
     /// this bucket, and may configure it.
     #[arg(long, value_name = "NAME", conflicts_with = "scope")]
     bucket: Option<String>,
+    /// Restricts the key to this folder of the bucket, and creates it. The key configures nothing.
+    #[arg(long, value_name = "FOLDER", requires = "bucket", conflicts_with = "scope")]
+    prefix: Option<String>,
+    /// Lets the key only read and list in the bucket, and gives the user no right to write.
+    #[arg(long, requires = "bucket", conflicts_with = "scope")]
+    read_only: bool,
 }
 
 pub(super) fn run(arguments: &S3KeyArguments) -> Result<(), CliError> {
@@ -130,12 +139,18 @@ fn create(owner: &KeyOwner, options: &TokenOptions, setup: &SetupOptions) -> Res
     let mut request = options.request(&owner.login);
     if setup.access_key.is_some() || setup.bucket.is_some() {
         let secret = setup.secret_file.as_deref().map(read_secret).transpose()?.unwrap_or_default();
+        let limits = (setup.prefix.is_some() || setup.read_only).then(|| KeyPairLimits {
+            login: std::mem::take(&mut request.login),
+            prefix: setup.prefix.clone(),
+            is_read_only: setup.read_only,
+        });
         request.setup = Some(KeyPairSetup {
             login: std::mem::take(&mut request.login),
             access_key: setup.access_key.clone(),
             // Editors on Windows begin a file with a byte order mark.
             secret: secret.trim_start_matches('\u{feff}').to_owned(),
             bucket: setup.bucket.clone(),
+            limits,
         });
     }
     let made = owner.target.with_admin(async |admin| {

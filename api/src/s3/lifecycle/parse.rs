@@ -36,14 +36,11 @@ const PARTS_OF_RULE: [&str; 7] = [
     "NoncurrentVersionExpiration",
     "AbortIncompleteMultipartUpload",
 ];
-/// The actions that Skep lacks. The last three are MinIO's own.
-const LEFT_OUT: [&str; 5] = [
-    "Transition",
-    "NoncurrentVersionTransition",
-    "AllVersionsExpiration",
-    "DelMarkerExpiration",
-    "ExpiredObjectAllVersions",
-];
+/// The actions that Skep lacks. The last two are MinIO's own.
+const LEFT_OUT: [&str; 4] =
+    ["Transition", "NoncurrentVersionTransition", "AllVersionsExpiration", "DelMarkerExpiration"];
+/// MinIO's switch, which its clients also send when it is off.
+const ALL_VERSIONS: &str = "ExpiredObjectAllVersions";
 
 impl RequestXml for ExpiryRules {
     const ITEM: &'static str = "Rule";
@@ -127,8 +124,11 @@ fn check_rule(rule: &ExpiryRule, filter: &ExpiryFilter) -> S3Result<()> {
 }
 
 fn expiration(node: Node<'_, '_>) -> S3Result<Expiration> {
-    check_container(node, &["Days", "Date", "ExpiredObjectDeleteMarker"])?;
+    check_container(node, &["Days", "Date", "ExpiredObjectDeleteMarker", ALL_VERSIONS])?;
     let switch = |text: &str| text.to_ascii_lowercase().parse::<bool>().ok();
+    if value(node, ALL_VERSIONS, switch)? == Some(true) {
+        return refuse(Code::NotImplemented, format!("Skep does not offer {ALL_VERSIONS}"));
+    }
     let markers = value(node, "ExpiredObjectDeleteMarker", switch)?;
     match (positive(node, "Days")?, date(node)?, markers) {
         (Some(days), None, None | Some(false)) => Ok(Expiration::Days(days)),

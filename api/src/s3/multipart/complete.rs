@@ -67,7 +67,7 @@ async fn join(call: &Call, named: &[CompletedPart]) -> S3Result {
         ObjectWrite::prepare(call, properties.clone()).await?;
     match multipart::complete(&caller, &upload, &parts, &object.path, request, extras).await {
         Ok(stored) => {
-            let mut response = completed(call, &properties, stored.entry.object_id);
+            let mut response = completed(call, &properties, version_id::of_entry(&stored.entry));
             lifecycle::announce(response.headers_mut(), &stored.entry);
             Ok(response)
         }

@@ -120,7 +120,9 @@ fn actions(sent: Option<Json>) -> S3Result<Vec<Action>> {
             "s3:getobject" => Action::GetObject,
             "s3:listbucket" => Action::ListBucket,
             "s3:getbucketlocation" => Action::GetBucketLocation,
-            other if other == "*" || other.starts_with("s3:") => return left_out(name),
+            other if other == "*" || other.starts_with("s3:") => {
+                return left_out(format!("{name}. With `mc anonymous set`, choose `download`"));
+            }
             _ => return malformed(format!("{name:?} is no Action of S3")),
         });
     }

@@ -94,7 +94,7 @@ impl RequestXml for SentParts {
     }
 }
 
-/// The keys and values of an object's tags.
+/// The keys and values of the tags of an object or a bucket.
 pub(in crate::s3) struct SentTags(pub(in crate::s3) Vec<(String, String)>);
 
 impl RequestXml for SentTags {
@@ -103,32 +103,42 @@ impl RequestXml for SentTags {
     fn of(root: Node<'_, '_>) -> S3Result<Self> {
         check_name(root, "Tagging")?;
         let Some(set) = child(root, "TagSet")? else { return malformed("it has no TagSet") };
-        check_children(set, &[Self::ITEM])?;
-        let tag = |node| {
-            check_children(node, &["Key", "Value"])?;
-            Ok((text(node, "Key")?.unwrap_or_default(), text(node, "Value")?.unwrap_or_default()))
-        };
-        children(set, Self::ITEM).map(tag).collect::<S3Result<_>>().map(Self)
+        tags_in(set).map(Self)
     }
 }
 
-/// The region of a new bucket, in lower case. It may be empty.
-pub(in crate::s3) struct SentRegion(pub(in crate::s3) String);
+fn tags_in(set: Node<'_, '_>) -> S3Result<Vec<(String, String)>> {
+    check_children(set, &["Tag"])?;
+    let tag = |node| {
+        check_children(node, &["Key", "Value"])?;
+        Ok((text(node, "Key")?.unwrap_or_default(), text(node, "Value")?.unwrap_or_default()))
+    };
+    children(set, "Tag").map(tag).collect()
+}
 
-impl RequestXml for SentRegion {
+/// The settings of a new bucket.
+#[derive(Default)]
+pub(in crate::s3) struct SentBucket {
+    /// It is in lower case, and may be empty.
+    pub(in crate::s3) region: String,
+    pub(in crate::s3) tags: Vec<(String, String)>,
+}
+
+impl RequestXml for SentBucket {
     const ITEM: &'static str = "Tag";
 
     fn of(root: Node<'_, '_>) -> S3Result<Self> {
         check_name(root, "CreateBucketConfiguration")?;
-        if root.descendants().any(|node| node.has_tag_name(Self::ITEM)) {
-            return refuse(Code::NotImplemented, "Skep has no bucket tags");
+        let tags = child(root, "Tags")?.map(tags_in).transpose()?.unwrap_or_default();
+        if root.descendants().filter(|node| node.has_tag_name(Self::ITEM)).count() != tags.len() {
+            return malformed("a Tag belongs in Tags");
         }
         let mut directory = children(root, "Bucket").chain(children(root, "Location"));
         if directory.any(|node| node.first_element_child().is_some()) {
             return refuse(Code::NotImplemented, "Skep has no directory buckets");
         }
         let region = value(root, "LocationConstraint", |text| Some(text.to_ascii_lowercase()))?;
-        Ok(Self(region.unwrap_or_default()))
+        Ok(Self { region: region.unwrap_or_default(), tags })
     }
 }
 

@@ -6,7 +6,7 @@ use proptest::sample::{Index, select};
 use proptest::test_runner::RngSeed;
 use s3s::dto::Delete;
 
-use super::request::{SentGrants, SentParts, SentRegion, SentTags, parse_now};
+use super::request::{SentBucket, SentGrants, SentParts, SentTags, parse_now};
 use super::{document, stand_in};
 use crate::service::paths::name::check_name;
 
@@ -91,7 +91,7 @@ proptest! {
         *at.get_mut(&mut body) = byte;
         prop_assert!(parse_now::<SentParts>(&body).ok().is_none_or(|parts| parts.0.is_empty()));
         prop_assert!(parse_now::<SentTags>(&body).is_err());
-        prop_assert!(parse_now::<SentRegion>(&body).is_err());
+        prop_assert!(parse_now::<SentBucket>(&body).is_err());
         prop_assert!(parse_now::<SentGrants>(&body).is_err());
     }
 

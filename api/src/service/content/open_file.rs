@@ -97,8 +97,9 @@ impl Service {
             }
             Some(answer::What::Absence(absence)) if absence.marker != 0 => {
                 let marker = absence.marker;
+                let is_null_marker = absence.is_null_marker;
                 let absent = Some(answer::What::Absence(absence));
-                Err(Failure { marker, ..absent_or_fault(proof.subject(), absent) })
+                Err(Failure { marker, is_null_marker, ..absent_or_fault(proof.subject(), absent) })
             }
             Some(answer::What::Content(content)) => Ok(content),
             Some(answer::What::Entry(entry)) if is_folder(&entry) => Err(Failure::new(
@@ -137,9 +138,15 @@ impl OpenFile {
         self.entry.object_id.filter(|_| self.version.version == self.entry.version)
     }
 
-    /// Returns that id if the version was opened by it. The tree may then not have the version.
+    /// Returns the id by which clients know the version.
+    pub(crate) fn public_id(&self) -> Option<u64> {
+        self.object_id().map(|id| if self.entry.is_null { object_id::NULL } else { id })
+    }
+
+    /// Returns the stored id if the version was opened by an id. The tree may then lack it.
     fn asked_object(&self) -> Option<VersionId> {
-        self.object_id().map(object_id::to_version).filter(|id| self.asked.version == Some(*id))
+        let is_by_id = self.asked.version.is_some_and(|it| object_id::of_version(&it.0).is_some());
+        self.object_id().filter(|_| is_by_id).map(object_id::to_version)
     }
 
     /// The place of the file.
@@ -198,8 +205,14 @@ impl OpenFile {
             let in_tree = VersionId::try_from(self.version.version.as_ref()).ok();
             let pinned = self.asked_object().or(in_tree);
             let request = OpenRequest { version: pinned, offset, length };
-            self.first =
+            let found =
                 Box::pin(self.service.query_content(&mut self.proof, request, context)).await?;
+            let id = found.entry.as_ref().and_then(|entry| entry.object_id);
+            if self.asked_object().is_some() && id != self.object_id() {
+                let why = format!("{}: the version null has been replaced", self.place().path());
+                return Err(Failure::new(ErrorCode::TooBusy, why));
+            }
+            self.first = found;
         }
         let range = offset..offset.saturating_add(length);
         unrestored::check_range(&self.service, self.place().datasource(), &self.first, range).await

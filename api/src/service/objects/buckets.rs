@@ -7,7 +7,7 @@ use std::sync::Arc;
 use s3s::path::check_bucket_name;
 use skep_metadata::level::Level;
 use skep_metadata::state::policy;
-use skep_metadata::state::rights::{self, bits};
+use skep_metadata::state::rights::{self, Identity, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     ChangeDatasource, Permission, PutGrant, Query, ReleaseRoot, SpaceName, TotalsQuery,
@@ -75,8 +75,8 @@ pub(crate) fn level_four_at(view: &SystemView) -> Result<u64, Failure> {
     Ok(view.cluster()?.unwrap_or_default().level_four_at)
 }
 
-/// Returns the scope of a key that is made for a bucket.
-pub(crate) fn scope_of(bucket: &WorkspaceRecord) -> String {
+/// Returns the scope of a key that is made for all of a bucket, and may write.
+fn scope_of(bucket: &WorkspaceRecord) -> String {
     format!("node:{}:rw", record_id(&bucket.id))
 }
 
@@ -134,12 +134,11 @@ pub(crate) async fn create(caller: &Caller, name: &str, region: &str) -> Result<
     let_write(&caller, caller.user(), record_id(&id)).await
 }
 
-/// Creates a bucket unless it exists, and lets a user write there.
+/// Creates a bucket unless it exists. Returns it, with a caller whose view has it.
 pub(crate) async fn provide(
     caller: &Caller,
     name: &str,
-    user: RecordId,
-) -> Result<WorkspaceRecord, Failure> {
+) -> Result<(Caller, WorkspaceRecord), Failure> {
     check_name(name)?;
     let caller = ensure_workspace(caller, name, "").await?;
     let bucket = workspace_named(caller.view(), name)?;
@@ -147,15 +146,45 @@ pub(crate) async fn provide(
         let why = format!("{name} is a workspace that was not created as a bucket");
         return Err(Failure::new(ErrorCode::AlreadyExists, why));
     }
-    let_write(&caller, user, record_id(&bucket.id)).await?;
-    Ok(bucket)
+    Ok((caller, bucket))
 }
 
-async fn let_write(caller: &Caller, user: RecordId, bucket: RecordId) -> Result<(), Failure> {
+pub(crate) async fn let_write(
+    caller: &Caller,
+    user: RecordId,
+    bucket: RecordId,
+) -> Result<(), Failure> {
+    grant(caller, user, bucket, Permission::ReadWrite).await
+}
+
+/// Lets a user read, unless they can. A grant would replace what their groups may do.
+pub(crate) async fn let_read(
+    caller: &Caller,
+    user: RecordId,
+    bucket: &WorkspaceRecord,
+) -> Result<(), Failure> {
+    let view = caller.view();
+    let id = record_id(&bucket.id);
+    let record = view.user(user)?.ok_or_else(|| Failure::not_found(&user.to_string()))?;
+    let rights = rights::rights_in(view, &Identity::of_user(&record)?, caller.facts(), bucket)?;
+    let own = view.grant(user, id)?.map(|grant| grant.permission());
+    // A disabled user has no rights now, but keeps a grant.
+    if rights & bits::READ != 0 || own == Some(Permission::ReadWrite) {
+        return Ok(());
+    }
+    grant(caller, user, id, Permission::Read).await
+}
+
+async fn grant(
+    caller: &Caller,
+    user: RecordId,
+    bucket: RecordId,
+    permission: Permission,
+) -> Result<(), Failure> {
     let grant = identity_command::What::PutGrant(PutGrant {
         user: id_bytes(user.0),
         workspace: id_bytes(bucket.0),
-        permission: Permission::ReadWrite.into(),
+        permission: permission.into(),
     });
     caller.service().propose_identity(&caller.administer()?, grant, caller.context()).await
 }

@@ -47,12 +47,13 @@ pub(crate) fn existing(
     found: Option<ObjectVersion>,
 ) -> Result<u64, Failure> {
     if let Some(found) = found.filter(|it| !it.is_marker) {
-        return Ok(found.id);
+        return Ok(found.public_id());
     }
     let path = object.path.to_string();
     let failure = match asked {
         Some(_) => Failure::new(ErrorCode::VersionNotFound, format!("{path} has no such version")),
         None => Failure::not_found(&path),
     };
-    Err(Failure { marker: found.map_or(0, |marker| marker.id), ..failure })
+    let marker = found.unwrap_or_default();
+    Err(Failure { marker: marker.id, is_null_marker: marker.is_null, ..failure })
 }

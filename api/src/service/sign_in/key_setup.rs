@@ -5,6 +5,8 @@
 //!
 //! Invariant: an existing key never gets another user, secret or scope.
 
+use std::fmt::Display;
+
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::TokenRecord;
 use skep_placement::ids::{RecordId, Stamp};
@@ -18,6 +20,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
 use crate::service::objects::buckets;
+use crate::service::objects::key_folder::KeyFolder;
 use crate::service::people::identity::{by_login, record_id};
 
 /// The access key of those of Cells' clients that send their token elsewhere.
@@ -33,6 +36,10 @@ pub struct KeySetup {
     pub chosen: Option<(String, Secret)>,
     /// The bucket to create, to grant, and to restrict the key to.
     pub bucket: Option<String>,
+    /// The folder in that bucket to create, and to restrict the key to.
+    pub prefix: Option<String>,
+    /// Lets the key only read in that bucket.
+    pub is_read_only: bool,
     /// The label, the lifetime and, without a bucket, the scopes.
     pub token: TokenRequest,
 }
@@ -52,17 +59,19 @@ pub async fn set_up_key(
     let caller = app.administrator_of(&proof, context).await?;
     let (access_key, secret) = setup.chosen.clone().unwrap_or_else(|| service.draw_key_pair());
     let user = record_id(&by_login(caller.view(), &setup.login)?.id);
-    let wanted = WantedKey { access_key, secret, user, setup };
+    let folder = setup.prefix.as_deref().map(KeyFolder::parse).transpose()?;
+    let wanted = WantedKey { access_key, secret, user, folder, setup };
     if let Some(why) = wanted.fault(caller.view().level()?) {
         return Err(Failure::new(ErrorCode::BadRequest, why));
     }
-    if let Some(token) = wanted.existing(&caller)? {
+    if let Some(token) = wanted.existing(&caller).await? {
         return Ok((wanted.access_key, token));
     }
     let token = match Box::pin(wanted.create(&caller)).await {
         // Two instances of an application may start at once.
         Err(failure) if failure.code == ErrorCode::AlreadyExists => {
-            wanted.existing(&caller.refreshed(&context.continued()).await?)?.ok_or(failure)?
+            let caller = caller.refreshed(&context.continued()).await?;
+            wanted.existing(&caller).await?.ok_or(failure)?
         }
         created => created?,
     };
@@ -73,6 +82,7 @@ struct WantedKey {
     access_key: String,
     secret: Secret,
     user: RecordId,
+    folder: Option<KeyFolder>,
     setup: KeySetup,
 }
 
@@ -94,19 +104,24 @@ impl WantedKey {
             Some("the key of a bucket has no other scope")
         } else if self.setup.bucket.is_some() && level < Level::THREE {
             Some("a key can be made for a bucket once the cluster's upgrade is finished")
+        } else if self.setup.bucket.is_none() && (self.folder.is_some() || self.setup.is_read_only)
+        {
+            Some("a key for a prefix or for reading needs a bucket")
+        } else if self.folder.is_some() && level < Level::FOUR {
+            Some("a key can be made for a prefix once the cluster's upgrade is finished")
         } else {
             None
         }
     }
 
     /// Returns the key if an equal request has made it. Its label and its lifetime stay.
-    fn existing(&self, caller: &Caller) -> Result<Option<NewToken>, Failure> {
+    async fn existing(&self, caller: &Caller) -> Result<Option<NewToken>, Failure> {
         let view = caller.view();
         let Some(found) = view.shared_token(access_key_hash(&self.access_key))? else {
             return Ok(None);
         };
         let scopes = match &self.setup.bucket {
-            Some(name) => view.workspace_by_slug(name)?.iter().map(buckets::scope_of).collect(),
+            Some(name) => Vec::from_iter(self.present_scope(caller, name).await?),
             None => self.setup.token.scopes.clone(),
         };
         let bucket = self.setup.bucket.as_deref().unwrap_or_default();
@@ -128,12 +143,36 @@ impl WantedKey {
         Err(Failure::new(ErrorCode::AlreadyExists, why))
     }
 
+    /// Returns the scope that the key needs, if its bucket and its folder exist.
+    async fn present_scope(&self, caller: &Caller, name: &str) -> Result<Option<String>, Failure> {
+        let Some(bucket) = caller.view().workspace_by_slug(name)? else { return Ok(None) };
+        let Some(folder) = &self.folder else { return Ok(Some(self.scope(record_id(&bucket.id)))) };
+        Ok(folder.find(caller, &bucket).await?.map(|folder| self.scope(folder)))
+    }
+
+    /// Creates the bucket and the folder, and lets the user in. Returns the key's scope.
+    async fn provide_scope(&self, caller: &Caller, name: &str) -> Result<String, Failure> {
+        let (caller, bucket) = buckets::provide(caller, name).await?;
+        let scope = match &self.folder {
+            Some(folder) => self.scope(folder.provide(&caller, &bucket).await?),
+            None => self.scope(record_id(&bucket.id)),
+        };
+        if self.setup.is_read_only {
+            buckets::let_read(&caller, self.user, &bucket).await?;
+        } else {
+            buckets::let_write(&caller, self.user, record_id(&bucket.id)).await?;
+        }
+        Ok(scope)
+    }
+
+    fn scope(&self, node: impl Display) -> String {
+        format!("node:{node}:{}", if self.setup.is_read_only { "r" } else { "rw" })
+    }
+
     async fn create(&self, caller: &Caller) -> Result<NewToken, Failure> {
         let mut request = self.setup.token.clone();
         if let Some(name) = &self.setup.bucket {
-            request
-                .scopes
-                .push(buckets::scope_of(&buckets::provide(caller, name, self.user).await?));
+            request.scopes.push(Box::pin(self.provide_scope(caller, name)).await?);
         }
         let caller = caller.refreshed(&caller.context().continued()).await?;
         let service = caller.service();

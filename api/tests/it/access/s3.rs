@@ -30,6 +30,7 @@ mod pins;
 mod public;
 mod read_only;
 mod scoped_keys;
+mod set_up_scripts;
 mod signatures;
 mod signed_chunks;
 mod undone_keys;

@@ -46,6 +46,9 @@ const CASES: &str = r#"
     ["content-length-range", 9] | | 400 InvalidPolicyDocument
     ["ends-with", "$key", "txt"] | | 400 InvalidPolicyDocument
     {} | | 400 InvalidPolicyDocument
+    {"x-amz-algorithm": "AWS4-HMAC-SHA256"} | x-amz-algorithm=AWS4-HMAC-SHA256 | 204
+    {"acl": "bucket-owner-read"} | acl=bucket-owner-read | 204
+    {"acl": "authenticated-read"} | acl=authenticated-read | 501 NotImplemented
     {"acl": "private"} | acl=private | 204
     {"acl": "public-read-write"} | acl=public-read-write | 501 NotImplemented
     {"tagging": "<a>"} | tagging=<a> | 400 MalformedXML

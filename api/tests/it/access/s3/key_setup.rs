@@ -32,13 +32,15 @@ pub(super) async fn start() -> Office {
     office
 }
 
-/// Sets up `login key secret [bucket]` as the operator.
+/// Sets up `login key secret [bucket [r|rw [prefix]]]` as the operator.
 pub(super) async fn set_up(office: &Office, line: &str) -> Result<RecordId, String> {
     let mut words = line.split(' ').map(str::to_owned);
     let mut setup = KeySetup::default();
     setup.login = words.next().expect("a login");
     setup.chosen = words.next().zip(words.next().map(Secret::new));
     setup.bucket = words.next();
+    setup.is_read_only = words.next().is_some_and(|it| it == "r");
+    setup.prefix = words.next();
     let proof = Authorized::operator(&office.node.metadata.system_stale()).expect("a proof");
     let context = RequestContext::new("setup".into(), Ipv4Addr::LOCALHOST.into());
     let made = Box::pin(set_up_key(&office.node.app, proof, setup, &context)).await;

@@ -87,9 +87,10 @@ async fn asking_for_what_is_already_so_succeeds() {
          PUT ?website <NotificationConfiguration/> 501
          PUT ?logging <BucketLoggingStatus><LoggingEnabled/></BucketLoggingStatus> 501
          PUT ?tagging <Tagging><TagSet/></Tagging> 200
-         PUT ?tagging <Tagging><TagSet><Tag/></TagSet></Tagging> 501
+         PUT ?tagging <Tagging><TagSet><Tag><Key>k</Key></Tag></TagSet></Tagging> 501
          PUT ?publicAccessBlock {} 200
          PUT ?publicAccessBlock {} 501
+         GET ?events=s3:ObjectCreated:*&prefix=&suffix= 501
          GET ?encryption 404
          PUT ?encryption 501",
         block("false"),

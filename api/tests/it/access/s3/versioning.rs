@@ -16,7 +16,7 @@ use crate::harness::now_micros;
 use crate::people_fixtures::{Person, text_of};
 
 /// Returns the status of a `PutBucketVersioning`.
-async fn configure(office: &Office, who: &Person, bucket: &str, status: &str) -> u16 {
+pub(super) async fn configure(office: &Office, who: &Person, bucket: &str, status: &str) -> u16 {
     let body =
         format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
     let mut call = request(&who.token, "PUT", &format!("/{bucket}?versioning"), &body);
@@ -42,7 +42,6 @@ async fn old_versions_keep_their_rights_and_count_towards_the_quota() {
     assert_eq!(configure(&office, bob, "pics", "Enabled").await, 403);
     assert_eq!(configure(&office, admin, "common-files", "Enabled").await, 501);
     assert_eq!(configure(&office, admin, "pics", "Enabled").await, 200);
-    assert_eq!(configure(&office, admin, "pics", "Suspended").await, 501);
     let before = now();
     office.expect_s3(ana, "PUT pics/old 3 200").await;
     assert_eq!(office.s3(ana, "GET", "pics/old?versionId=null", "").await.text(), "2");
