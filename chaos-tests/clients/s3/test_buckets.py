@@ -75,9 +75,6 @@ class Buckets(BucketCase):
         for call, options in [
             (self.s3.put_object, {"Key": "a", "ACL": "public-read"}),
             (self.s3.put_object, {"Key": "a", "ServerSideEncryption": "AES256"}),
-            (self.s3.put_bucket_tagging, {"Tagging": {"TagSet": [{"Key": "k", "Value": "v"}]}}),
-            (self.s3.create_bucket,
-             {"CreateBucketConfiguration": {"Tags": [{"Key": "k", "Value": "v"}]}}),
         ]:
             with self.refused(501, "NotImplemented"):
                 call(**options)

@@ -25,15 +25,23 @@ class Versioning(BucketCase):
     def ids(self, kind="Versions", **options):
         return self.pages("list_object_versions", f"{kind}[].VersionId", size=1, **options)
 
-    def test_it_cannot_be_suspended(self):
+    def test_other_settings_are_refused(self):
         for sent, status, code in [
-            ({"Status": "Suspended"}, 501, "NotImplemented"),
             ({"Status": "Enabled", "MFADelete": "Enabled"}, 501, "NotImplemented"),
             ({"Status": "on"}, 400, "MalformedXML"),
         ]:
             with self.refused(status, code):
                 self.s3.put_bucket_versioning(VersioningConfiguration=sent)
         self.assertHas(self.other.get_bucket_versioning(), Status="Enabled")
+
+    def test_a_suspended_bucket_replaces_null(self):
+        kept = self.write("old", "kept")
+        self.s3.put_bucket_versioning(VersioningConfiguration={"Status": "Suspended"})
+        self.assertHas(self.other.get_bucket_versioning(), Status="Suspended")
+        self.assertNotIn("VersionId", self.s3.put_object(Key="old", Body="new"))
+        self.assertEqual(self.ids(), ["null", kept])
+        self.assertHas(self.s3.delete_object(Key="old"), VersionId="null", DeleteMarker=True)
+        self.assertEqual(self.ids(), [kept])
 
     def test_an_earlier_object_is_null(self):
         before = self.s3.head_object(Key="old")

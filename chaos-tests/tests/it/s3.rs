@@ -2,6 +2,7 @@
 
 mod completion;
 mod from_minio;
+mod opentofu;
 mod restic;
 
 use std::path::Path;

@@ -51,7 +51,7 @@ pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
         return accidents::draw(&mut dice, count, homes);
     }
     if seed > BUCKETS_ABOVE && seed % 3 == 1 {
-        return bucket::generator::draw(dice, count);
+        return bucket::generator::draw(dice, seed, count);
     }
     let mut steps = Vec::new();
     let has_departure = seed > DEPARTURES_ABOVE && seed.is_multiple_of(3);

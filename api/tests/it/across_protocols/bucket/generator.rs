@@ -7,7 +7,10 @@ use crate::across_protocols::generator::Dice;
 use crate::across_protocols::protocols::Protocol;
 use crate::across_protocols::steps::{Step, User};
 
-pub(in crate::across_protocols) fn draw(dice: Dice, count: usize) -> Vec<Step> {
+/// From this seed on, a versioned bucket is also suspended.
+const SUSPENSIONS_FROM: u64 = 30_000;
+
+pub(in crate::across_protocols) fn draw(dice: Dice, seed: u64, count: usize) -> Vec<Step> {
     let mut run = Run { dice, key: Key::Composed, actions: Vec::new() };
     let versioned_from = run.dice.pick(&[0, 0, 1, usize::MAX]);
     let mut episodes = 0;
@@ -16,6 +19,9 @@ pub(in crate::across_protocols) fn draw(dice: Dice, count: usize) -> Vec<Step> {
             run.actions.push(Action::EnableVersioning);
         }
         run.key = run.dice.pick(&Key::ALL);
+        if seed >= SUSPENSIONS_FROM && run.dice.one_in(2) {
+            run.suspension();
+        }
         match run.dice.below(if episodes < versioned_from { 4 } else { 9 }) {
             0..=1 => run.publication(),
             2 => run.expiry(),
@@ -98,6 +104,25 @@ impl Run {
         for _ in 0..2 {
             self.add(Self::anything);
             self.add(Self::delete_version);
+        }
+    }
+
+    /// The version `null` is replaced. The next episode may find the bucket still suspended.
+    fn suspension(&mut self) {
+        self.add(Self::write);
+        self.actions.push(Action::SuspendVersioning);
+        self.add(Self::write);
+        for _ in 0..2 {
+            self.add(|it| match it.dice.below(5) {
+                0 => it.write(),
+                1 => it.delete(),
+                2 => Action::Copy { by: it.writer(), from: it.target(), to: it.key },
+                3 => it.delete_version(),
+                _ => it.anything(),
+            });
+        }
+        if self.dice.one_in(2) {
+            self.actions.push(Action::EnableVersioning);
         }
     }
 

@@ -25,6 +25,8 @@ pub(super) struct Version {
     pub(super) content: Option<Content>,
     pub(super) hold: Option<Hold>,
     pub(super) has_legal_hold: bool,
+    /// True if it was written before the versioning.
+    is_undated: bool,
     written_on: u64,
     superseded_on: u64,
 }
@@ -46,6 +48,8 @@ pub(super) struct Oracle {
     pub(super) stacks: BTreeMap<Key, Vec<Version>>,
     pub(super) day: u64,
     pub(super) is_versioned: bool,
+    /// True while versioning is suspended.
+    pub(super) writes_null: bool,
     pub(super) is_locked: bool,
     pub(super) default_period: Option<Period>,
     pub(super) policy: Option<Policy>,
@@ -134,6 +138,7 @@ impl Oracle {
         if !self.is_versioned {
             self.stack(key).clear();
             version.id = Some("null".to_owned());
+            version.is_undated = true;
         }
         self.push(key, version);
     }
@@ -153,7 +158,7 @@ impl Oracle {
         // A version from before versioning has no date in its id, so its age begins again.
         let day = self.day;
         let promoted = self.stack(key).first_mut().filter(|_| index == 0);
-        if let Some(null) = promoted.filter(|it| it.id.as_deref() == Some("null")) {
+        if let Some(null) = promoted.filter(|it| it.is_undated) {
             null.written_on = day;
         }
         if self.current(key).is_none() {
@@ -195,10 +200,17 @@ impl Oracle {
         }
     }
 
-    fn push(&mut self, key: Key, version: Version) {
+    fn push(&mut self, key: Key, mut version: Version) {
         let day = self.day;
         if let Some(newest) = self.stack(key).first_mut() {
             newest.superseded_on = day;
+        }
+        if self.writes_null {
+            version.id = Some("null".to_owned());
+            if let Some(index) = self.stacks[&key].iter().position(|it| it.id == version.id) {
+                let former = self.stack(key).remove(index);
+                self.hidden.extend(former.content);
+            }
         }
         self.stack(key).insert(0, Version { written_on: day, ..version });
     }

@@ -98,6 +98,7 @@ impl<'a> BucketPlayer<'a> {
             Action::Publish { policy } => self.publish(policy).await,
             Action::SetRule { rule } => self.set_rule(rule).await,
             Action::EnableVersioning => self.enable_versioning().await,
+            Action::SuspendVersioning => self.suspend_versioning().await,
             Action::EnableLock { default } => self.enable_lock(default).await,
             Action::Deny { whom, key, with_folder } => self.deny(whom, key, with_folder).await,
             Action::SetAccess { user, is_open } => self.set_access(user, is_open).await,

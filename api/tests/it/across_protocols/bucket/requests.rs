@@ -152,8 +152,8 @@ impl Client<'_> {
         self.configure("lifecycle", body).await
     }
 
-    pub(super) async fn enable_versioning(&self) -> bool {
-        let body = element("VersioningConfiguration", element("Status", "Enabled"));
+    pub(super) async fn set_versioning(&self, status: &str) -> bool {
+        let body = element("VersioningConfiguration", element("Status", status));
         self.configure("versioning", Some(body)).await
     }
 

@@ -219,6 +219,7 @@ pub(in crate::across_protocols) enum Action {
         rule: Option<Rule>,
     },
     EnableVersioning,
+    SuspendVersioning,
     EnableLock {
         default: Option<Period>,
     },

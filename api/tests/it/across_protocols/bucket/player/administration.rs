@@ -32,12 +32,19 @@ impl BucketPlayer<'_> {
 
     pub(super) async fn enable_versioning(&mut self) -> Played {
         self.oracle.is_versioned = true;
-        judged(self.client(Who::Administrator).enable_versioning().await, true)
+        self.oracle.writes_null = false;
+        judged(self.client(Who::Administrator).set_versioning("Enabled").await, true)
+    }
+
+    pub(super) async fn suspend_versioning(&mut self) -> Played {
+        self.oracle.writes_null = !self.oracle.is_locked;
+        let is_done = self.client(Who::Administrator).set_versioning("Suspended").await;
+        judged(is_done, !self.oracle.is_locked)
     }
 
     pub(super) async fn enable_lock(&mut self, default: Option<Period>) -> Played {
         let is_done = self.client(Who::Administrator).enable_lock(default).await;
-        if judged(is_done, self.oracle.is_versioned)? {
+        if judged(is_done, self.oracle.is_versioned && !self.oracle.writes_null)? {
             self.oracle.is_locked = true;
             self.oracle.default_period = default;
         }
