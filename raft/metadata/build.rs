@@ -25,6 +25,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "proto/skep/meta/v1/undo.proto",
         "proto/skep/meta/v1/webhook.proto",
         "proto/skep/meta/v1/moves.proto",
+        "proto/skep/meta/v1/office.proto",
         "proto/skep/meta/v1/multipart.proto",
         "proto/skep/meta/v1/transfer.proto",
         "proto/skep/meta/v1/parts.proto",
@@ -43,6 +44,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".skep.meta.v1.Precondition.parents_pin")
         .boxed(".skep.meta.v1.Precondition.path_pin")
         .boxed(".skep.meta.v1.PutFile.carried")
+        .boxed(".skep.meta.v1.PutFile.editor")
         .boxed(".skep.meta.v1.UndoPage.readers")
         .boxed(".skep.meta.v1.UserRecord.connected")
         .boxed(".skep.meta.v1.VersionProperties.hold")

@@ -36,7 +36,7 @@ use self::buckets::{key, multipart, object};
 use self::contents::{collect, repair, scan, scrub, surplus, upload};
 use self::files::{
     adopt, batch, chat, copy_entry, delete_entry, folder, freeze, lock, move_entry, namespace,
-    note, note_index, put_file,
+    note, note_index, office, put_file,
 };
 use self::machines::{
     cluster, datasource, device, join_token, level, member, node, operator, part, placement,
@@ -221,6 +221,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::Webhook(command) => past::webhook::apply(transaction, command),
         What::Operator(command) => operator::apply(transaction, command),
         What::PutOrganisation(command) => organisation::put(transaction, command),
+        What::PutOffice(command) => office::put(transaction, command),
         What::PutSharingRules(command) => share::put_rules(transaction, command),
         What::Part(command) => part::apply(transaction, command),
         What::RaiseLevel(command) => level::check_raise(transaction, command),

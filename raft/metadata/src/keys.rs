@@ -85,6 +85,7 @@ pub use files::meta_value::MetaValueKey;
 pub use files::namespace::NamespaceKey;
 pub use files::note_index::NoteIndexKey;
 pub use files::note_user::NoteUserKey;
+pub use files::office::OfficeKey;
 pub use files::sums::SumsKey;
 pub use files::user_note::UserNoteKey;
 pub use idempotent::{IdempotentExpiryKey, IdempotentKey};
@@ -276,6 +277,7 @@ pub(crate) enum LaterKind {
     HoldersRevision = 168,
     TokenByScope = 174,
     Webhook = 192,
+    Office = 196,
     DesktopWorkspaces = 220,
     Hidden = 225,
     HiddenExpiry = 226,

@@ -267,6 +267,7 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
         What::Part(command) => super::machines::part::about(command)?,
         What::Operator(command) => super::machines::operator::about(command)?,
         What::PutOrganisation(put) => AuditDescription::other("put-organisation", put.name.clone()),
+        What::PutOffice(put) => AuditDescription::other("put-office", put.editor_url.clone()),
         What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),
         What::RaiseLevel(raise) => AuditDescription::other("raise-level", raise.level.to_string()),
         What::DeletePolicy(_) => AuditDescription::other("delete-policy", String::new()),

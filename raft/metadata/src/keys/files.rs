@@ -10,5 +10,6 @@ pub(super) mod meta_value;
 pub(super) mod namespace;
 pub(super) mod note_index;
 pub(super) mod note_user;
+pub(super) mod office;
 pub(super) mod sums;
 pub(super) mod user_note;

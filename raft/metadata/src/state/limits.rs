@@ -333,6 +333,10 @@ pub const LOGO_BYTES_MAX: usize = 64 * 1024;
 pub const ORGANISATION_LINKS_MAX: usize = 4;
 /// The maximum length of the address of such a link.
 pub const ORGANISATION_URL_BYTES_MAX: usize = 1_024;
+/// The maximum size of the settings of office editing.
+pub(crate) const OFFICE_SETTINGS_BYTES_MAX: usize = 64 * 1024;
+/// The maximum length of the name of an editor's lock, as WOPI fixes it.
+pub(crate) const EDITOR_LOCK_BYTES_MAX: usize = 1_024;
 /// The maximum number of stored policy groups.
 pub(crate) const POLICY_GROUPS_MAX: u64 = 256;
 /// The maximum encoded size of a policy group.

@@ -105,6 +105,7 @@ pub(crate) fn about_token(token: &TokenRecord) -> Option<AuditDescription<'stati
         TokenKind::Unspecified
         | TokenKind::Personal
         | TokenKind::Document
+        | TokenKind::Editor
         | TokenKind::Reset
         | TokenKind::Invitation => ("make-token", &token.label),
     };

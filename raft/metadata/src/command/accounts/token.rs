@@ -187,7 +187,7 @@ pub(crate) fn extend(
     Ok(Done { number: expires_at, ..Done::default() })
 }
 
-/// Deletes a token by its id, or all personal tokens of a user.
+/// Deletes a token by its id, or all personal and editors' tokens of a user.
 pub(crate) fn delete(
     transaction: &mut Transaction<'_>,
     command: &DeleteToken,
@@ -211,7 +211,7 @@ pub(crate) fn delete(
 
 fn delete_personal(transaction: &mut Transaction<'_>, user: RecordId) -> Result<Done, Stop> {
     let mut tokens = all_of(transaction, user)?;
-    tokens.retain(|token| token.kind() == TokenKind::Personal);
+    tokens.retain(|token| matches!(token.kind(), TokenKind::Personal | TokenKind::Editor));
     tokens.iter().try_for_each(|token| remove(transaction, token))?;
     // A request in flight must not create a successor for one of these tokens.
     rights_revision::raise(transaction);

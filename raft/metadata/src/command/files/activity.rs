@@ -218,13 +218,14 @@ pub(crate) fn forget(transaction: &mut Transaction<'_>, user: RecordId) -> Resul
 }
 
 /// Adds a notice to an inbox and drops the oldest if it is full. Users are not notified of their
-/// own actions, except of a mass change.
+/// own actions, except of a mass change or a conflict.
 pub(crate) fn deliver(
     transaction: &mut Transaction<'_>,
     user: RecordId,
     notice: &NoticeRecord,
 ) -> Result<(), StateError> {
-    if notice.actor.as_ref() == user.0 && notice.kind() != NoticeKind::MassChange {
+    let is_warning = matches!(notice.kind(), NoticeKind::MassChange | NoticeKind::EditConflict);
+    if notice.actor.as_ref() == user.0 && !is_warning {
         return Ok(());
     }
     let mut counters = transaction.get(&ParticipantKey { user })?.unwrap_or_default();

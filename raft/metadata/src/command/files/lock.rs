@@ -50,6 +50,11 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
     check_rights(transaction, &located, command)?;
     let key = LockKey { entry: located.entry, token };
     let here = live_on(transaction, &located)?;
+    if let Some((key, lock)) = editors_lock(&here, command)? {
+        let renamed = LockRecord { editor_name: command.editor_name.clone(), ..lock };
+        let lock = reset_expiry(transaction, (key, renamed), command.lifetime_seconds);
+        return done(transaction, &located, lock, created);
+    }
     if let Some(same) = same_lock(transaction, &here, &key, command)? {
         versioned_guard::check_lock(transaction, &located, &same.1)?;
         // Acquiring a lock again can extend it, but never shortens it.
@@ -84,6 +89,7 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
         lifetime_seconds: command.lifetime_seconds,
         chain: located.chain.iter().map(|folder| bytes_of(*folder)).collect(),
         account: transaction.account_bytes(),
+        editor_name: command.editor_name.clone(),
     };
     versioned_guard::check_lock(transaction, &located, &lock)?;
     lock::put(transaction, &key, &lock)?;
@@ -116,6 +122,10 @@ fn check_form(transaction: &Transaction<'_>, command: &SetLock) -> Result<(), St
             Err(invalid("a content lock cannot be shared or deep"))
         }
         LockKind::Content => Ok(()),
+        LockKind::Editor if command.shared || command.deep || command.editor_name.is_empty() => {
+            Err(invalid("an editor's lock needs a name, and cannot be shared or deep"))
+        }
+        LockKind::Editor => text(&command.editor_name, "lock", limits::EDITOR_LOCK_BYTES_MAX),
         LockKind::Unspecified => Err(invalid("the lock kind is not specified")),
     }
 }
@@ -181,6 +191,23 @@ fn live_on(
         lock::record_change(transaction, located, lock);
     }
     Ok(live)
+}
+
+/// Finds the editor's lock that the command renews or renames, whoever has taken it.
+fn editors_lock(here: &[StoredLock], command: &SetLock) -> Result<Option<StoredLock>, Stop> {
+    if command.kind() != LockKind::Editor {
+        return Ok(None);
+    }
+    let must_exist = !command.replaced_name.is_empty();
+    let name = if must_exist { &command.replaced_name } else { &command.editor_name };
+    match here.iter().find(|(_, lock)| lock::is_of_editor(lock, name)) {
+        None if must_exist => Err(no_editors_lock()),
+        found => Ok(found.cloned()),
+    }
+}
+
+fn no_editors_lock() -> Stop {
+    refuse(RejectionCode::LockLost, "the file has no editor's lock of this name")
 }
 
 /// Finds the live lock that the command is re-acquiring, if any: the one with the same token, or
@@ -290,7 +317,12 @@ pub(crate) fn remove(
     held.retain(|(_, lock)| {
         is_live(lock, stamp) && (kind == LockKind::Unspecified || lock.kind() == kind)
     });
-    if !command.anybodys {
+    if kind == LockKind::Editor {
+        held.retain(|(_, lock)| lock::is_of_editor(lock, &command.editor_name));
+        if held.is_empty() {
+            return Err(no_editors_lock());
+        }
+    } else if !command.anybodys {
         let others = held.iter().find(|(_, lock)| !is_owner(lock, transaction.actor()));
         if let Some(other) =
             others.filter(|_| held.iter().all(|(_, lock)| !is_owner(lock, transaction.actor())))

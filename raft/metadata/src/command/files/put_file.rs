@@ -2,7 +2,7 @@
 
 use skep_placement::ids::{EntryId, VersionId};
 
-use super::{save, visitor_file};
+use super::{editor_save, save, visitor_file};
 use crate::command::past::prune;
 use crate::keys::{ByIdKey, CurrentKey, Descending, VersionByIdKey, VersionKey};
 use crate::level::Level;
@@ -27,15 +27,43 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
     check_form(command)?;
     let parents = Parents { recursive: command.recursive, ids: &command.parents };
     let mut target = tree::target(transaction, command.path.as_ref(), parents)?;
+    if let Some(save) = &command.editor {
+        return editor_save::put(transaction, &target, command, save);
+    }
     if !visitor_file::reclaim(transaction, &mut target, command)? {
         prepare_target(transaction, &mut target, command)?;
     }
     if let Some(carried) = &command.carried {
         return crate::command::past::carried_version::put(transaction, &target, command, carried);
     }
+    let mut version = new_version(transaction, command)?;
+    let created = target.existing.is_none();
+    let located = match &target.existing {
+        Some(existing) => add_version(transaction, &target, existing, &mut version)?,
+        None => {
+            save::create_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?
+        }
+    };
+    visitor_file::mark(transaction, &located, command)?;
+    if command.implicit_parents {
+        implicit::check_listed(transaction.state(), command.path.as_ref(), &located)?;
+        implicit::mark_new(transaction, &located.chain, &command.parents)?;
+    }
+    let mut shown = entry::show(transaction.state(), &located, false)?;
+    if command.implicit_parents && transaction.level() >= Level::THREE {
+        shown.expiry = expiry::notice(transaction.state(), command.path.as_ref(), &located)?;
+    }
+    Ok(Done { entry: Some(shown), created, ..Done::default() })
+}
+
+/// Takes the content of a command, and returns its version, which has no number yet.
+pub(super) fn new_version(
+    transaction: &mut Transaction<'_>,
+    command: &PutFile,
+) -> Result<VersionRecord, Stop> {
     let content = content::take_content(transaction, command)?;
     let stamp = transaction.stamp();
-    let mut version = VersionRecord {
+    Ok(VersionRecord {
         version: command.version.clone(),
         number: 0,
         content: content.0,
@@ -54,24 +82,7 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
         hidden_at: 0,
         is_draft: false,
         visitor_marks: Vec::new(),
-    };
-    let created = target.existing.is_none();
-    let located = match &target.existing {
-        Some(existing) => add_version(transaction, &target, existing, &mut version)?,
-        None => {
-            save::create_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?
-        }
-    };
-    visitor_file::mark(transaction, &located, command)?;
-    if command.implicit_parents {
-        implicit::check_listed(transaction.state(), command.path.as_ref(), &located)?;
-        implicit::mark_new(transaction, &located.chain, &command.parents)?;
-    }
-    let mut shown = entry::show(transaction.state(), &located, false)?;
-    if command.implicit_parents && transaction.level() >= Level::THREE {
-        shown.expiry = expiry::notice(transaction.state(), command.path.as_ref(), &located)?;
-    }
-    Ok(Done { entry: Some(shown), created, ..Done::default() })
+    })
 }
 
 /// Numbers the name if the command asks for that, and checks that it may be written.

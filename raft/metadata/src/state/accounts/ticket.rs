@@ -7,7 +7,10 @@ impl TokenKind {
     /// Returns true for the kinds that authenticate requests.
     #[must_use]
     pub fn signs_in(self) -> bool {
-        matches!(self, Self::Personal | Self::Session | Self::Access | Self::Document)
+        matches!(
+            self,
+            Self::Personal | Self::Session | Self::Access | Self::Document | Self::Editor
+        )
     }
 }
 

@@ -6,6 +6,7 @@
 //!   lock's token, unless it is a content lock. A lock covers its entry, and a deep lock also
 //!   covers all descendants. A folder's locks cover the names of its members too. A recycle bin
 //!   accepts deleted entries even if it is locked.
+//! - An editor's lock has no owner in that sense. Only an editor's save that names it passes.
 //! - A fence (fencing token) is never reused. A command that relies on a fence is rejected once the
 //!   fence's lock is no longer live, even if no other lock has been acquired.
 //! - Moving or deleting a locked entry or one of its ancestors removes the lock, so the ancestor
@@ -41,6 +42,25 @@ pub(crate) fn check_change(
     let Some(mut covering) = deep_above(transaction, &located.chain)? else { return Ok(()) };
     covering.extend(on(transaction.state(), located.entry)?);
     pass(transaction, &covering)
+}
+
+/// Like [`check_change`], for an editor that names its lock. Returns true if it holds that lock.
+pub(crate) fn check_editor_change(
+    transaction: &mut Transaction<'_>,
+    located: &Located,
+    name: &str,
+) -> Result<bool, Stop> {
+    reach::check(transaction, located, bits::READ | bits::CHANGE)?;
+    let (own, others): (Vec<StoredLock>, Vec<StoredLock>) =
+        in_scope(transaction.state(), located, transaction.stamp())?
+            .into_iter()
+            .partition(|(_, lock)| is_of_editor(lock, name));
+    pass(transaction, &others)?;
+    Ok(!own.is_empty())
+}
+
+pub(crate) fn is_of_editor(lock: &LockRecord, name: &str) -> bool {
+    lock.kind() == LockKind::Editor && lock.editor_name == name
 }
 
 /// Checks that rights and locks allow adding a member to a folder.
@@ -151,7 +171,9 @@ pub(crate) fn is_live(lock: &LockRecord, stamp: u64) -> bool {
 /// Returns true if `actor` owns the lock. Actors without a user id, such as a shell on a node, are
 /// compared by login.
 pub(crate) fn is_owner(lock: &LockRecord, actor: &Actor) -> bool {
-    let Some(owner) = &lock.owner else { return false };
+    let Some(owner) = lock.owner.as_ref().filter(|_| lock.kind() != LockKind::Editor) else {
+        return false;
+    };
     owner.user == actor.user && (!owner.user.is_empty() || owner.login == actor.login)
 }
 
@@ -278,6 +300,7 @@ pub(crate) fn described(sight: Sight<'_>, held: &StoredLock) -> Result<String, S
     let who = lock.owner.as_ref().map_or("", |owner| owner.login.as_str());
     let scope = match (lock.kind(), lock.shared) {
         (LockKind::Content, _) => "a content lock",
+        (LockKind::Editor, _) => "an office editor's lock",
         (LockKind::Webdav | LockKind::Unspecified, true) => "a shared lock",
         (LockKind::Webdav | LockKind::Unspecified, false) => "an exclusive lock",
     };
