@@ -20,6 +20,7 @@ use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use self::editor_memory::EditorMemory;
 use self::working_memory::WorkingMemory;
 use crate::app::peer_assets::PeerAssets;
 use crate::app::presence::ChatPresence;
@@ -43,6 +44,7 @@ use crate::service::{Service, ServiceParts};
 use crate::thumbnails::Thumbnails;
 
 mod caller;
+pub(crate) mod editor_memory;
 mod errands;
 mod key_pair;
 pub(crate) mod peer_assets;
@@ -151,6 +153,7 @@ struct AppState {
     thumbnails: Thumbnails,
     peer_assets: PeerAssets,
     chat_presence: ChatPresence,
+    editor: EditorMemory,
 }
 
 impl App {
@@ -202,6 +205,7 @@ impl App {
             thumbnails,
             peer_assets: PeerAssets::default(),
             chat_presence: ChatPresence::default(),
+            editor: EditorMemory::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -319,6 +323,10 @@ impl App {
 
     pub(crate) fn chat_presence(&self) -> &ChatPresence {
         &self.inner.chat_presence
+    }
+
+    pub(crate) fn editor(&self) -> &EditorMemory {
+        &self.inner.editor
     }
 
     pub(crate) fn thumbnails(&self) -> &Thumbnails {

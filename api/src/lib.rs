@@ -26,6 +26,7 @@ pub mod error_code;
 mod exchange;
 pub mod limits;
 pub mod metrics;
+mod office;
 mod outside_tls;
 pub mod pages;
 pub mod ports;
@@ -41,7 +42,9 @@ mod sync;
 mod thumbnails;
 mod undo;
 mod webhooks;
+mod wopi;
 
+pub use self::office::health::watch_editor;
 pub use self::outside_tls::tls_provider;
 
 // These paths are part of release 0.1.0.

@@ -15,3 +15,4 @@ pub(crate) mod read_ids;
 pub(crate) mod sync_request;
 pub mod transfer_retry;
 pub(crate) mod upload_buffers;
+pub(crate) mod xml_piece;

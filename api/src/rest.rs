@@ -20,6 +20,7 @@ pub(crate) mod locks;
 pub(crate) mod messages;
 pub(crate) mod namespaces;
 pub(crate) mod node;
+pub(crate) mod office;
 pub mod openapi;
 pub(crate) mod page;
 pub(crate) mod people;
@@ -82,6 +83,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/tree/batch", post(batch::batch))
         .route("/tree/restore", post(tree::restore))
         .merge(undo::routes())
+        .merge(office::routes())
         .route("/search/nodes", post(search::search_nodes))
         .route("/skep/thumbnail/{*path}", get(thumbnail::thumbnail))
         .route("/changes", get(changes::changes))

@@ -34,6 +34,15 @@ pub fn access_key_hash(access_key: &str) -> [u8; 32] {
     skep_placement::chunk::hash(access_key.as_bytes())
 }
 
+/// Returns the hash under which an office editor's token is stored. The function differs from that
+/// of [`hash`], so no other protocol finds the token.
+pub(crate) fn editor_hash(token: &Secret) -> [u8; 32] {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, b"skep editor token 1");
+    let mut hash = [0; 32];
+    hash.copy_from_slice(hmac::sign(&key, token.expose().as_bytes()).as_ref());
+    hash
+}
+
 /// Derives the CSRF token that a browser session's forms carry. Only the session's holder can
 /// compute it.
 #[must_use]

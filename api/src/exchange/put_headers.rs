@@ -5,6 +5,7 @@
 use axum::body::Body;
 use bytes::Bytes;
 use http::HeaderMap;
+use skep_metadata::wire::meta::v1::EditorSave;
 
 use super::body_screen::BodyScreen;
 use super::digest::Digests;
@@ -73,6 +74,8 @@ pub(crate) struct DescribedUpload {
     pub(crate) total_length: Option<u64>,
     /// See [`PutExtras::visitor_marks`].
     pub(crate) visitor_marks: Vec<Bytes>,
+    /// See [`PutExtras::editor`].
+    pub(crate) editor: Option<Box<EditorSave>>,
     pub(crate) screen: Option<BodyScreen>,
 }
 
@@ -156,7 +159,7 @@ impl DescribedUpload {
         path: &UserPath,
         body: Body,
     ) -> Result<PutResult, Failure> {
-        let Self { mut request, mut digests, total_length, visitor_marks, screen } = self;
+        let Self { mut request, mut digests, total_length, visitor_marks, editor, screen } = self;
         if total_length.is_some_and(|total| *request.expected_length.get_or_insert(total) != total)
         {
             let why = "OC-Total-Length: the body has another length";
@@ -169,7 +172,7 @@ impl DescribedUpload {
             want_md5: checksum.starts_with("SHA1:"),
             ..PutExtras::with_checksum(checksum)
         });
-        let extras = PutExtras { visitor_marks, ..extras };
+        let extras = PutExtras { visitor_marks, editor, ..extras };
         let (buffers, remote) = (caller.app().upload_buffers(), caller.context().remote);
         let (body, leftover) = buffers.open(body, remote, limits::UPLOAD_BUFFER_BYTES).await?;
         let body = screen.iter().fold(body, |body, screen| screen.apply(body));

@@ -19,6 +19,7 @@ use crate::exchange::media_type::accepts;
 use crate::exchange::peers;
 use crate::exchange::route_names::SCREENS;
 use crate::exchange::wire::Context;
+use crate::office::discovery;
 
 /// The frame in which the page's readers show a file to the visitor of a link.
 pub(super) const VISITOR_FRAME: &str = "/_/visitor";
@@ -32,6 +33,7 @@ pub(crate) fn routes() -> Router<App> {
         Router::new().route("/_/a/{name}", get(asset)).route("/service-worker.js", get(asset));
     let assets = assets.route("/_/frame/{script}", get(super::reader_frame::frame));
     let assets = assets.route(VISITOR_FRAME, get(visitor_frame));
+    let assets = assets.route("/_/office/{id}", get(office_page));
     SCREENS.iter().fold(assets, |router, screen| {
         router
             .route(&format!("/{screen}"), get(index))
@@ -53,12 +55,19 @@ pub(crate) fn is_offered_to(request: &HeaderMap) -> bool {
 
 async fn index(State(app): State<App>) -> Response {
     let Some(file) = read(INDEX) else { return Redirect::to("/web").into_response() };
-    document(file, &security_policy(&peers::origins(&app), "'none'"))
+    document(file, &security_policy(&peers::origins(&app), "'none'", "'self'"))
 }
 
 async fn visitor_frame() -> Response {
     let Some(file) = read(INDEX) else { return StatusCode::NOT_FOUND.into_response() };
-    document(file, &security_policy(&[], "'self'"))
+    document(file, &security_policy(&[], "'self'", "'self'"))
+}
+
+/// Serves the only page that may frame the office editor, and post a form to it.
+async fn office_page(State(app): State<App>) -> Response {
+    let Some(file) = read(INDEX) else { return StatusCode::NOT_FOUND.into_response() };
+    let targets = format!("'self' {}", discovery::origin(&app).await.unwrap_or_default());
+    document(file, &security_policy(&peers::origins(&app), "'none'", &targets))
 }
 
 fn document(file: Cow<'static, [u8]>, policy: &str) -> Response {
@@ -73,15 +82,15 @@ fn document(file: Cow<'static, [u8]>, policy: &str) -> Response {
     (headers, file).into_response()
 }
 
-fn security_policy(peers: &[String], ancestors: &str) -> String {
+fn security_policy(peers: &[String], ancestors: &str, targets: &str) -> String {
     let sockets: Vec<String> = peers.iter().map(|peer| peer.replacen("http", "ws", 1)).collect();
     let (peers, sockets) = (peers.join(" "), sockets.join(" "));
     format!(
         "default-src 'none'; script-src 'self'; style-src 'self'; \
          img-src 'self' blob: data: {peers}; media-src 'self' blob: {peers}; \
-         connect-src 'self' {peers} {sockets}; worker-src 'self'; form-action 'self'; \
+         connect-src 'self' {peers} {sockets}; worker-src 'self'; form-action {targets}; \
          base-uri 'none'; frame-ancestors {ancestors}; require-trusted-types-for 'script'; \
-         frame-src 'self'; trusted-types svelte-trusted-html dompurify skep-worker"
+         frame-src {targets}; trusted-types svelte-trusted-html dompurify skep-worker"
     )
 }
 

@@ -60,6 +60,8 @@ pub enum OutsideServer {
     Provider,
     /// The bucket or folder of off-site backups.
     BackupTarget,
+    /// The office editor.
+    Editor,
     /// The receiver of a webhook.
     Webhook,
 }
@@ -72,6 +74,7 @@ impl OutsideServer {
             Self::Directory => "directory",
             Self::Provider => "provider",
             Self::BackupTarget => "backup",
+            Self::Editor => "editor",
             Self::Webhook => "webhook",
         });
     }
@@ -86,6 +89,7 @@ pub struct OutsideOutages(Arc<Mutex<KnownOutages>>);
 struct KnownOutages {
     mail: Option<String>,
     connectors: BTreeMap<String, SignInOutage>,
+    editor: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -101,6 +105,11 @@ impl OutsideOutages {
     /// Notes why mail cannot be sent, or that nothing is in its way.
     pub(crate) fn set_mail(&self, error: Option<String>) {
         self.known().mail = error;
+    }
+
+    /// Replaces the warnings about the office editor.
+    pub(crate) fn set_editor(&self, warnings: Vec<String>) {
+        self.known().editor = warnings;
     }
 
     /// Notes why a connector's server has failed during a sign-in, or that it has answered.
@@ -138,7 +147,7 @@ impl OutsideOutages {
             })
         });
         let mail = known.mail.iter().map(|error| format!("mail is waiting to be sent: {error}"));
-        mail.chain(connectors).collect()
+        mail.chain(connectors).chain(known.editor.iter().cloned()).collect()
     }
 
     fn known(&self) -> MutexGuard<'_, KnownOutages> {

@@ -41,7 +41,7 @@ pub(crate) struct LockMessage {
     pub path: String,
     /// The login of the lock holder.
     pub owner: String,
-    /// `webdav` or `content`.
+    /// `webdav`, `content` or `editor`.
     pub kind: String,
     /// True for a shared lock, false for an exclusive one.
     pub shared: bool,
@@ -137,7 +137,12 @@ fn message_of(seen: &SeenLock) -> LockMessage {
     LockMessage {
         path: seen.path.to_string(),
         owner: lock.owner.as_ref().map(|owner| owner.login.clone()).unwrap_or_default(),
-        kind: if lock.kind() == LockKind::Content { "content" } else { "webdav" }.to_owned(),
+        kind: match lock.kind() {
+            LockKind::Content => "content",
+            LockKind::Editor => "editor",
+            LockKind::Webdav | LockKind::Unspecified => "webdav",
+        }
+        .to_owned(),
         shared: lock.shared,
         deep: lock.deep,
         taken_at: seconds(lock.taken_at).to_string(),

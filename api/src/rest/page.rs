@@ -10,6 +10,7 @@ use super::people::duty_name::DutyName;
 use crate::auth::duties;
 use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
+use crate::office::settings::OfficeFormats;
 use crate::service::language::Language;
 use crate::service::organisation::accent;
 use crate::service::people::attributes::language_of;
@@ -90,6 +91,9 @@ pub(crate) struct StartResponse {
     language: String,
     /// The tags of the languages of mails, sign-in pages and links.
     languages: Vec<String>,
+    /// The files that the office editor opens. It is absent while editing is off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    office: Option<OfficeFormats>,
 }
 
 /// A workspace or cell that the caller can open.
@@ -151,6 +155,7 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         shades: shades.map(|(name, value)| (name.to_owned(), value)).collect(),
         language: language.to_owned(),
         languages: Language::tags().into_iter().map(str::to_owned).collect(),
+        office: OfficeFormats::current(&caller)?,
         nodes: crate::exchange::peers::origins(caller.app()),
     }))
 }

@@ -23,7 +23,7 @@ use crate::pages::{self, web};
 use crate::request::context::RequestContext;
 use crate::rest::cells_fields::{STAT, Shape, trim_answer};
 use crate::rest::{self, openapi, ws};
-use crate::{dav, s3, sync};
+use crate::{dav, s3, sync, wopi};
 
 const REST_PREFIX: &str = "/a";
 
@@ -51,6 +51,7 @@ impl Routes {
             .nest("/n", with_rest_errors(rest::versions::routes().into()))
             .merge(dav::routes())
             .merge(sync::routes())
+            .merge(wopi::routes())
             .merge(plain_pages)
             .merge(pages::page::routes())
             .merge(ws::routes())

@@ -274,6 +274,7 @@ impl Service {
             description: request.description.clone(),
             implicit_parents: extras.implicit_parents,
             visitor_marks: extras.visitor_marks.clone(),
+            editor: extras.editor.clone(),
             properties: extras.into_properties(self.metadata().level()),
             mtime: request.mtime,
             media_type: request.media_type.clone(),

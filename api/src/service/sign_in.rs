@@ -4,6 +4,7 @@
 //! next step), and the next step is always derived from the current state of the account.
 
 pub(crate) mod device;
+pub(crate) mod editor_token;
 pub(crate) mod factors;
 mod families;
 pub(crate) mod id_token;

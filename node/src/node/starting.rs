@@ -194,6 +194,7 @@ impl StartingNode {
         };
         let app = App::with_feeds_max(parts, options, base.later.feeds_max);
         self.tasks.spawn("webhooks", app.clone().run_webhooks(self.tasks.stopping()));
+        self.tasks.spawn("office", skep_api::watch_editor(app.clone(), self.tasks.stopping()));
         self.tasks.spawn("mail", app.service().clone().deliver_mail(self.tasks.stopping()));
         self.tasks
             .spawn("errands", app.clone().run_errands(ERRAND_INTERVAL, self.tasks.stopping()));

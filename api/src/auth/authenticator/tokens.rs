@@ -61,7 +61,7 @@ pub(crate) fn by_token_hash(
 pub(crate) fn credential_of(token: &TokenRecord) -> Credential {
     let (kind, id) = match token.kind() {
         TokenKind::Personal => (CredentialKind::Token, &token.id),
-        TokenKind::Document => (CredentialKind::Editor, &token.id),
+        TokenKind::Document | TokenKind::Editor => (CredentialKind::Editor, &token.id),
         _ if token.family.is_empty() => (CredentialKind::Session, &token.id),
         _ => (CredentialKind::Session, &token.family),
     };

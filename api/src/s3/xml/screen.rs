@@ -5,6 +5,7 @@
 
 use super::{malformed, stand_in};
 use crate::limits::{S3_XML_ATTRIBUTES, S3_XML_DEPTH, S3_XML_NODES_PER_ITEM};
+use crate::request::xml_piece::{Piece, first_piece};
 use crate::s3::failure::S3Result;
 
 /// The element that a message repeats, and how often it may.
@@ -12,17 +13,6 @@ use crate::s3::failure::S3Result;
 pub(super) struct Items {
     pub(super) name: &'static str,
     pub(super) most: usize,
-}
-
-enum Piece {
-    Text,
-    Cdata,
-    /// A comment or a processing instruction.
-    Remark,
-    StartTag {
-        attributes: usize,
-    },
-    EndTag,
 }
 
 /// Returns the body as the parser should see it. Its texts need [`stand_in::decode`].
@@ -61,36 +51,6 @@ pub(super) fn screen(mut xml: &str, items: Items) -> S3Result<String> {
         }
     }
     Ok(screened)
-}
-
-/// Returns the kind and the length of the first piece. One that never ends takes all the rest.
-fn first_piece(xml: &str) -> (Piece, usize) {
-    let enclosed = [
-        (Piece::Cdata, "<![CDATA[", "]]>"),
-        (Piece::Remark, "<!--", "-->"),
-        (Piece::Remark, "<?", "?>"),
-        (Piece::EndTag, "</", ">"),
-    ];
-    if !xml.starts_with('<') {
-        return (Piece::Text, xml.find('<').unwrap_or(xml.len()));
-    }
-    for (kind, start, end) in enclosed {
-        if let Some(inside) = xml.strip_prefix(start) {
-            return (kind, inside.find(end).map_or(xml.len(), |at| start.len() + at + end.len()));
-        }
-    }
-    let mut attributes = 0;
-    let mut open_quote = None;
-    for (at, byte) in xml.bytes().enumerate() {
-        match (open_quote, byte) {
-            (None, b'>') => return (Piece::StartTag { attributes }, at + 1),
-            (None, b'=') => attributes += 1,
-            (None, b'"' | b'\'') => open_quote = Some(byte),
-            (Some(quote), _) if quote == byte => open_quote = None,
-            _ => {}
-        }
-    }
-    (Piece::StartTag { attributes }, xml.len())
 }
 
 fn local_name(start_tag: &str) -> &str {

@@ -2,7 +2,9 @@
 //! who was removed from a cell could keep everyone else out for days.
 
 use skep_metadata::state::rights::{self, Holder, Question, bits};
-use skep_metadata::wire::meta::v1::{LocksQuery, RemoveLock, answer, query, tree_command};
+use skep_metadata::wire::meta::v1::{
+    LockKind, LocksQuery, RemoveLock, answer, query, tree_command,
+};
 
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
@@ -36,6 +38,8 @@ impl Service {
         locks.retain(|held| {
             target.chain.last().is_some_and(|entry| held.entry == entry.0.as_slice())
         });
+        // Others may still be working in a document that the holder has opened.
+        locks.retain(|held| held.lock.as_ref().is_some_and(|it| it.kind() != LockKind::Editor));
         if !locks.is_empty() {
             let view = self.metadata().system(context.deadline()).await?;
             let now = self.now_micros();

@@ -231,6 +231,7 @@ fn wording(kind: NoticeKind) -> (&'static str, &'static str) {
     match kind {
         NoticeKind::Created => ("Create", "created"),
         NoticeKind::Updated | NoticeKind::Unspecified => ("Update", "changed"),
+        NoticeKind::EditConflict => ("Update", "saved a conflicting version of"),
         NoticeKind::Moved => ("Move", "moved or renamed"),
         NoticeKind::DeletedIn => ("Delete", "permanently deleted something in"),
         NoticeKind::MassChange => ("Flag", "deleted or overwrote"),

@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use skep_metadata::level::Level;
-use skep_metadata::wire::meta::v1::VersionProperties;
+use skep_metadata::wire::meta::v1::{EditorSave, VersionProperties};
 
 /// The additions to a [`PutRequest`](super::PutRequest).
 #[derive(Clone, Debug, Default)]
@@ -19,6 +19,8 @@ pub(crate) struct PutExtras {
     pub(crate) implicit_parents: bool,
     /// The marks by which a link's visitor may fill their own empty file. They need level 3.
     pub(crate) visitor_marks: Vec<Bytes>,
+    /// The conditions of an office editor's save. They need level 4.
+    pub(crate) editor: Option<Box<EditorSave>>,
 }
 
 /// Public: these are plain values.

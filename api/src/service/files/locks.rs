@@ -123,6 +123,7 @@ impl Service {
             entry: if request.make_file { id_bytes(self.draw_entry().0) } else { Bytes::new() },
             version: if request.make_file { id_bytes(self.draw_version().0) } else { Bytes::new() },
             condition: request.condition,
+            ..SetLock::default()
         };
         let proposed =
             self.propose_tree(&proof, tree_command::What::SetLock(command), context).await?;
@@ -224,7 +225,8 @@ impl Service {
         let mut seen = Vec::with_capacity(page.locks.len());
         for held in page.locks {
             let Some(mut lock) = held.lock.filter(|lock| lock.expires_at > now) else { continue };
-            let own = lock.owner.as_ref().is_some_and(|owner| {
+            let owner = lock.owner.as_ref().filter(|_| lock.kind() != LockKind::Editor);
+            let own = owner.is_some_and(|owner| {
                 owner.user == user.user && (!user.user.is_empty() || owner.login == user.login)
             });
             if !own {

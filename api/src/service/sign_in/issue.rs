@@ -38,7 +38,11 @@ pub(super) struct DrawnToken {
 impl DrawnToken {
     /// Returns the form that commands carry, with the hash in place of the secret.
     pub(super) fn issued(&self) -> IssuedToken {
-        let hash = if self.record.kind().signs_in() { token::hash } else { ticket::hash };
+        let hash = match self.record.kind() {
+            TokenKind::Editor => token::editor_hash,
+            kind if kind.signs_in() => token::hash,
+            _ => ticket::hash,
+        };
         let hash = Bytes::copy_from_slice(&hash(&self.secret));
         IssuedToken {
             token: Some(TokenRecord { hash, ..self.record.clone() }),

@@ -19,12 +19,12 @@ const LAYERS: [&[&str]; 6] = [
         "secret",
     ],
     &["app", "auth", "connectors", "search", "service", "thumbnails"],
-    &["exchange", "undo", "webhooks"],
+    &["exchange", "office", "undo", "webhooks"],
     PROTOCOLS,
     &["pages", "sync"],
     &["server"],
 ];
-const PROTOCOLS: &[&str] = &["dav", "rest", "s3"];
+const PROTOCOLS: &[&str] = &["dav", "rest", "s3", "wopi"];
 
 /// Checks one file.
 pub(crate) fn check(file: &SourceFile) -> Vec<Finding> {

@@ -1,7 +1,8 @@
 //! Breaks the locks of a leaver, who cannot release them, before the operator restores that home.
 
 use skep_metadata::wire::meta::v1::{
-    EntryPath, HeldLock, LocksQuery, RemoveLock, TreeCommand, answer, command, query, tree_command,
+    EntryPath, HeldLock, LockKind, LocksQuery, RemoveLock, TreeCommand, answer, command, query,
+    tree_command,
 };
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
@@ -23,7 +24,10 @@ pub(super) async fn release(
     let Some(answer::What::Locks(page)) = answer.what else { return Ok(()) };
     for HeldLock { lock, entry, .. } in page.locks {
         let lock = lock.unwrap_or_default();
-        if record_id(&lock.owner.unwrap_or_default().user) != place.home_user() {
+        // Others may still be working in a document that the leaver has opened.
+        if lock.kind() == LockKind::Editor
+            || record_id(&lock.owner.unwrap_or_default().user) != place.home_user()
+        {
             continue;
         }
         let what = Some(tree_command::What::RemoveLock(RemoveLock {

@@ -4,8 +4,8 @@
 //! colleague who is editing a shared file keeps the lock, and the hand-over is refused.
 
 use skep_metadata::wire::meta::v1::{
-    EntryPath, HandOver, HeldLock, LocksPage, LocksQuery, RemoveLock, UserRecord, WorkspaceRoot,
-    answer, query, tree_command,
+    EntryPath, HandOver, HeldLock, LockKind, LocksPage, LocksQuery, RemoveLock, UserRecord,
+    WorkspaceRoot, answer, query, tree_command,
 };
 
 use super::{ask, change_tree, home_path};
@@ -29,6 +29,12 @@ pub(super) async fn abandoned(
     let mut locks = Vec::new();
     for held in page.locks {
         let Some(lock) = &held.lock else { continue };
+        // Others may still be working in a document that the leaver has opened.
+        if lock.kind() == LockKind::Editor && lock.expires_at > caller.service().now_micros() {
+            let name = held.names.last().cloned().unwrap_or_default();
+            let why = format!("{name} is open in the office editor; repeat this when it is closed");
+            return Err(Failure::new(ErrorCode::Locked, why));
+        }
         let holder = record_id(&lock.owner.clone().unwrap_or_default().user);
         let colleague = caller.view().user(holder)?.filter(|it| !it.disabled && it.id != user);
         let Some(UserRecord { login, .. }) = colleague else {

@@ -193,7 +193,7 @@ fn live_on(
     Ok(live)
 }
 
-/// Finds the editor's lock that the command renews or renames, whoever has taken it.
+/// Finds the editor's lock that the command renews or renames. Anybody may have taken it.
 fn editors_lock(here: &[StoredLock], command: &SetLock) -> Result<Option<StoredLock>, Stop> {
     if command.kind() != LockKind::Editor {
         return Ok(None);

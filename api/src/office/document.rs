@@ -1,0 +1,173 @@
+//! The file behind an editor's call, and the person for whom the editor acts.
+//!
+//! Invariant: security policies and the audit log see the address and the browser from which the
+//! person opened the file. Reads count as the web page's downloads, and changes as its uploads.
+
+use std::sync::Arc;
+
+use ipnet::IpNet;
+use skep_metadata::state::rights::{bits, scoped_ids};
+use skep_metadata::wire::meta::v1::{
+    Entry, LockKind, LockRecord, Precondition, RemoveLock, SetLock, tree_command,
+};
+use skep_placement::ids::EntryId;
+
+use super::{health, limits};
+use crate::app::{App, Caller};
+use crate::auth::authenticator::by_token_hash;
+use crate::auth::rights::{ReadContent, ReadTree, WriteContent, WriteTree, if_allowed};
+use crate::auth::token;
+use crate::error_code::{ErrorCode, Failure};
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
+use crate::service::content::{OpenFile, OpenRequest};
+use crate::service::files::locks::LocksBelow;
+use crate::service::files::tree::entry_of;
+use crate::service::id_bytes;
+use crate::service::paths::by_id::place_of_uuid;
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
+
+/// A file as one person reaches it.
+pub(crate) struct Document {
+    pub(crate) caller: Caller,
+    pub(crate) place: Place,
+    id: EntryId,
+}
+
+/// A change of the editor's lock.
+#[derive(Clone, Copy)]
+pub(crate) enum LockChange<'a> {
+    /// Takes the lock, or renews it if it has this name.
+    Take(&'a str),
+    /// Renews the lock, which must exist.
+    Replace {
+        old: &'a str,
+        new: &'a str,
+    },
+    Release(&'a str),
+}
+
+impl Document {
+    /// Authenticates a call of the editor.
+    pub(crate) async fn of_call(
+        app: &App,
+        id: EntryId,
+        secret: &Secret,
+        context: &RequestContext,
+    ) -> Result<Self, Failure> {
+        context.asked_as("");
+        let view = app.service().metadata().system(context.deadline()).await?;
+        let settings = view.office()?.ok_or_else(|| Failure::not_found(&id.to_string()))?;
+        let hash = token::editor_hash(secret);
+        let who = by_token_hash(&view, hash, app.authenticator().now_micros(&view)?)?;
+        let remote = context.remote.to_canonical();
+        let mut networks = settings.networks.iter().filter_map(|it| it.parse::<IpNet>().ok());
+        if !networks.any(|network| network.contains(&remote)) {
+            let why =
+                format!("a call from {remote} was refused: it is outside the editor's networks");
+            health::set_refusal(app, Some(why.clone()));
+            return Err(Failure::new(ErrorCode::Unauthorized, why));
+        }
+        if !scoped_ids(&who.identity().scopes).any(|scoped| scoped == id) {
+            return Err(Failure::new(ErrorCode::Unauthorized, "the token is for another file"));
+        }
+        let record = who.token(&view)?.unwrap_or_default();
+        let mut context = context.aside();
+        context.remote = record.address.parse().unwrap_or(remote);
+        let facts = Arc::make_mut(&mut context.facts);
+        facts.address = context.remote.to_canonical().to_string();
+        facts.user_agent = record.user_agent;
+        Self::find(app.caller_for(who, view, &context).await?, id).await
+    }
+
+    pub(super) async fn find(caller: Caller, id: EntryId) -> Result<Self, Failure> {
+        let place = place_of_uuid(&caller, id).await?;
+        if place.is_in_recycle_bin() {
+            return Err(Failure::not_found(&id.to_string()));
+        }
+        Ok(Self { caller, place, id })
+    }
+
+    /// Opens the current version, if the policies allow the person a download.
+    pub(crate) async fn download(&self) -> Result<OpenFile, Failure> {
+        self.caller.as_if("POST", "/a/skep/content")?;
+        self.open(&self.caller.admitted_as("GET", "/a/skep/content")?).await
+    }
+
+    /// Opens the current version, to describe it.
+    pub(crate) async fn current(&self) -> Result<OpenFile, Failure> {
+        self.open(&self.caller.continued()).await
+    }
+
+    async fn open(&self, caller: &Caller) -> Result<OpenFile, Failure> {
+        let proof = caller.authorize::<ReadContent, _>(self.place.clone())?;
+        let file = caller.service().open_file(proof, OpenRequest::default(), caller.context());
+        let file = Some(file.await?).filter(|file| file.entry.entry == self.id.0.as_slice());
+        file.ok_or_else(|| Failure::not_found(&self.id.to_string()))
+    }
+
+    /// Returns the caller for a change, if the policies allow the person an upload.
+    pub(crate) fn uploader(&self) -> Result<Caller, Failure> {
+        uploader(&self.caller, self.place.path())
+    }
+
+    /// Returns the condition that keeps a change from reaching another file of the same name.
+    pub(crate) fn same_file(&self) -> Precondition {
+        Precondition { entry: id_bytes(self.id.0), ..Precondition::default() }
+    }
+
+    /// Returns true if rights and policies allow a save. A versioned bucket allows none.
+    pub(crate) async fn may_write(&self) -> Result<bool, Failure> {
+        let Some(caller) = if_allowed(self.uploader())? else { return Ok(false) };
+        if !caller.may::<WriteContent>(&self.place) || self.current().await?.object_id().is_some() {
+            return Ok(false);
+        }
+        let mut proof = caller.authorize::<ReadTree, _>(self.place.clone())?;
+        Ok(caller.service().rights_on(&mut proof, caller.context()).await? & bits::CHANGE != 0)
+    }
+
+    /// Changes the editor's lock, and returns the file.
+    pub(crate) async fn change_lock(&self, change: LockChange<'_>) -> Result<Entry, Failure> {
+        let caller = self.uploader()?;
+        let set = |old: &str, new: &str| {
+            tree_command::What::SetLock(SetLock {
+                path: Some(self.place.entry()),
+                token: id_bytes(caller.service().draw_id()),
+                lifetime_seconds: limits::LOCK_SECONDS,
+                kind: LockKind::Editor.into(),
+                condition: Some(self.same_file()),
+                editor_name: new.to_owned(),
+                replaced_name: old.to_owned(),
+                ..SetLock::default()
+            })
+        };
+        let what = match change {
+            LockChange::Take(name) => set("", name),
+            LockChange::Replace { old, new } => set(old, new),
+            LockChange::Release(name) => tree_command::What::RemoveLock(RemoveLock {
+                path: Some(self.place.entry()),
+                kind: LockKind::Editor.into(),
+                editor_name: name.to_owned(),
+                ..RemoveLock::default()
+            }),
+        };
+        let proof = caller.authorize::<WriteTree, _>(self.place.clone())?;
+        entry_of(caller.service().propose_tree(&proof, what, caller.context()).await?, &self.place)
+    }
+
+    /// Returns the editor's lock or, if there is none, another one that keeps the editor out.
+    pub(crate) async fn lock(&self) -> Result<Option<LockRecord>, Failure> {
+        let caller = self.caller.continued();
+        let proof = caller.authorize(self.place.clone())?;
+        let seen = caller.service().locks_of(proof, LocksBelow::None, caller.context()).await?;
+        let locks =
+            seen.locks.into_iter().filter(|it| !it.own || it.lock.kind() != LockKind::Content);
+        Ok(locks.map(|it| it.lock).max_by_key(|lock| lock.kind() == LockKind::Editor))
+    }
+}
+
+/// Returns the caller as the policies see an upload of the web page.
+pub(super) fn uploader(caller: &Caller, path: &UserPath) -> Result<Caller, Failure> {
+    caller.admitted_as("PUT", &format!("/a/skep/files/{path}"))
+}

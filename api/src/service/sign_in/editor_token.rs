@@ -1,0 +1,40 @@
+//! Issues the token with which an office editor acts for a person.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord};
+
+use super::sessions::NewToken;
+use crate::app::Caller;
+use crate::auth::steps;
+use crate::error_code::Failure;
+
+/// Issues a token with one scope. It is not part of the caller's session, because an editor saves
+/// after the last tab has closed. It does end with a personal token that has asked for it.
+pub(crate) async fn issue(
+    caller: &Caller,
+    scope: String,
+    lifetime: Duration,
+) -> Result<NewToken, Failure> {
+    let proof = caller.own()?;
+    let user = steps::account(caller.view(), caller.user())?;
+    let used = caller.who().token(caller.view())?;
+    if let Some(used) = &used {
+        steps::check_renewable(caller.view(), used)?;
+    }
+    let used = used.unwrap_or_default();
+    let parent = TokenRecord {
+        issuer_hash: if used.kind() == TokenKind::Personal { used.hash } else { Bytes::new() },
+        impersonator: used.impersonator,
+        impersonator_revision: used.impersonator_revision,
+        user: user.id,
+        user_revision: user.revision,
+        label: scope.clone(),
+        scopes: vec![scope],
+        ..TokenRecord::default()
+    };
+    let context = caller.context().continued();
+    let token = caller.service().draw_in(&parent, TokenKind::Editor, lifetime, &context);
+    caller.service().store_token(&proof, token, &context).await
+}
