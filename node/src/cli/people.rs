@@ -10,6 +10,7 @@ pub(super) mod group;
 mod hand_over;
 pub(super) mod invite;
 pub(super) mod link;
+pub(super) mod office;
 pub(super) mod policy;
 pub(super) mod rest;
 pub(super) mod role;
