@@ -5,6 +5,7 @@ use std::error::Error;
 fn main() -> Result<(), Box<dyn Error>> {
     let files = [
         "proto/skep/meta/v1/values.proto",
+        "proto/skep/meta/v1/scanning.proto",
         "proto/skep/meta/v1/records.proto",
         "proto/skep/meta/v1/backup.proto",
         "proto/skep/meta/v1/system.proto",
@@ -40,11 +41,14 @@ fn main() -> Result<(), Box<dyn Error>> {
         .btree_map(["."])
         .message_attribute(".skep.meta.v1.Credential", "#[derive(PartialOrd, Ord)]")
         .boxed(".skep.meta.v1.ClusterRecord.backup")
+        .boxed(".skep.meta.v1.ContentAnswer.verdict")
+        .boxed(".skep.meta.v1.ContentRecord.verdict")
         .boxed(".skep.meta.v1.Entry.expiry")
         .boxed(".skep.meta.v1.Precondition.parents_pin")
         .boxed(".skep.meta.v1.Precondition.path_pin")
         .boxed(".skep.meta.v1.PutFile.carried")
         .boxed(".skep.meta.v1.PutFile.editor")
+        .boxed(".skep.meta.v1.PutFile.verdict")
         .boxed(".skep.meta.v1.UndoPage.readers")
         .boxed(".skep.meta.v1.UserRecord.connected")
         .boxed(".skep.meta.v1.VersionProperties.hold")

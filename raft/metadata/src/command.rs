@@ -33,7 +33,7 @@ use self::accounts::{
     desktop, hand_over, membership, organisation, role, sign_in, token, user, user_group,
 };
 use self::buckets::{key, multipart, object};
-use self::contents::{collect, repair, scan, scrub, surplus, upload};
+use self::contents::{collect, repair, scan, scrub, surplus, upload, verdict};
 use self::files::{
     adopt, batch, chat, copy_entry, delete_entry, folder, freeze, lock, move_entry, namespace,
     note, note_index, office, put_file,
@@ -192,6 +192,8 @@ fn content(
         }
         What::PinContent(command) => collect::pin(transaction, command),
         What::CountSilent(command) => repair::count_silent(transaction, command),
+        What::PutVerdicts(command) => verdict::put(transaction, command),
+        What::ReleaseContent(content) => verdict::release(transaction, *content),
     }
 }
 
@@ -225,6 +227,8 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::PutSharingRules(command) => share::put_rules(transaction, command),
         What::Part(command) => part::apply(transaction, command),
         What::RaiseLevel(command) => level::check_raise(transaction, command),
+        What::PutScanner(settings) => verdict::put_scanner(transaction, settings),
+        What::ScanAgain(_) => verdict::scan_again(transaction),
     }
 }
 

@@ -68,6 +68,7 @@ pub use contents::inline::inline;
 pub use contents::manifest::ManifestKey;
 pub use contents::pin::PinKey;
 pub use contents::repair::{DamagedKey, RepairKey};
+pub use contents::scanning::{InfectedKey, ScanProgressKey, ScannerKey};
 pub use contents::scrub::ScrubKey;
 pub use contents::surplus::SurplusKey;
 pub use contents::upload_expiry::UploadExpiryKey;
@@ -276,6 +277,9 @@ pub(crate) enum LaterKind {
     WorkspacesRevision = 167,
     HoldersRevision = 168,
     TokenByScope = 174,
+    Scanner = 188,
+    ScanProgress = 189,
+    Infected = 190,
     Webhook = 192,
     Office = 196,
     DesktopWorkspaces = 220,

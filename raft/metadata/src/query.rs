@@ -28,6 +28,7 @@ mod people;
 mod prune;
 mod queues;
 mod restore;
+mod scanning;
 mod unreadable;
 mod versions;
 mod visible;
@@ -146,6 +147,8 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Receipt(key)) => receipt(state, key),
         Some(What::Contained(query)) => contained::find(state, query).map(Found::Contained),
         Some(What::Allowance(_)) => allowance::answer(state).map(Found::Allowance),
+        Some(What::DueScans(wanted)) => scanning::due(state, wanted).map(Found::DueScans),
+        Some(What::Infected(_)) => scanning::infected(state).map(Found::Infected),
         Some(What::Meta(query)) => meta::meta(sight, query),
         Some(What::Locks(query)) => locks::locks(sight, query),
     }

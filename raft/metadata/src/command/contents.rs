@@ -7,3 +7,4 @@ pub(super) mod scan;
 pub(super) mod scrub;
 pub(super) mod surplus;
 pub(super) mod upload;
+pub(super) mod verdict;

@@ -111,6 +111,8 @@ pub(crate) fn about_upload(command: &Command) -> Option<AuditDescription<'static
         | Content::PurgeFiles(_)
         | Content::DeletesDone(_)
         | Content::CountSilent(_)
+        | Content::PutVerdicts(_)
+        | Content::ReleaseContent(_)
         | Content::PinContent(_) => return None,
     })
 }
@@ -268,6 +270,11 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
         What::Operator(command) => super::machines::operator::about(command)?,
         What::PutOrganisation(put) => AuditDescription::other("put-organisation", put.name.clone()),
         What::PutOffice(put) => AuditDescription::other("put-office", put.editor_url.clone()),
+        What::PutScanner(put) => {
+            let action = if put.enabled { "enable-scanner" } else { "disable-scanner" };
+            AuditDescription::other(action, put.address.clone())
+        }
+        What::ScanAgain(_) => AuditDescription::other("scan-again", String::new()),
         What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),
         What::RaiseLevel(raise) => AuditDescription::other("raise-level", raise.level.to_string()),
         What::DeletePolicy(_) => AuditDescription::other("delete-policy", String::new()),

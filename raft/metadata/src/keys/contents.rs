@@ -9,6 +9,7 @@ pub(super) mod inline;
 pub(super) mod manifest;
 pub(super) mod pin;
 pub(super) mod repair;
+pub(super) mod scanning;
 pub(super) mod scrub;
 pub(super) mod surplus;
 pub(super) mod upload_expiry;

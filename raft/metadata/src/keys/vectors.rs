@@ -344,6 +344,13 @@ fn the_keys_of_hidden_versions_and_abandoned_copies_are_frozen() {
 }
 
 #[test]
+fn the_keys_of_virus_scanning_are_frozen() {
+    assert_eq!(hex(&ScannerKey {}), "bc");
+    assert_eq!(hex(&ScanProgressKey {}), "bd");
+    assert_eq!(hex(&InfectedKey { content: ContentId(2) }), "be0000000000000002");
+}
+
+#[test]
 fn the_keys_of_buckets_are_frozen() {
     let root = EntryId([1; 16]);
     let id = "01".repeat(16);

@@ -33,7 +33,7 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
     answer.content = content.0;
     // An upload is not readable before its commit. A condemned content stays readable until it is
     // collected.
-    let record = match read::get(state, &ContentKey { content })? {
+    let mut record = match read::get(state, &ContentKey { content })? {
         Some(record) if content::is_readable(&record) => record,
         Some(record) if query.is_upload && record.upload.is_some() => record,
         Some(_) | None if query.content != 0 => return Ok(absent(0)),
@@ -43,6 +43,7 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
             )));
         }
     };
+    answer.verdict = record.verdict.take();
     if record.inlined {
         let bytes = state.get(Family::Inline, &keys::inline(content))?;
         answer.inlined = bytes.ok_or_else(|| {

@@ -5,3 +5,4 @@ pub(crate) mod content;
 pub(crate) mod manifest;
 pub(crate) mod new_instances;
 pub(crate) mod repair_queue;
+pub(crate) mod verdict;

@@ -22,7 +22,7 @@ use crate::state::rights::lasting::LastingDecisions;
 use crate::store::StateError;
 use crate::store::cache_map::CacheMap;
 use crate::wire::meta::v1::{
-    AuditSettings, DatasourceRecord, TokenRecord, UserRecord, WorkspaceRecord,
+    AuditSettings, DatasourceRecord, ScannerSettings, TokenRecord, UserRecord, WorkspaceRecord,
 };
 
 /// The maximum number of cached records of one kind.
@@ -48,6 +48,7 @@ pub(crate) struct DecodedRecords {
     pub(crate) rules: OnceLock<Arc<Rules>>,
     pub(crate) rights_revision: OnceLock<u64>,
     pub(crate) audit_settings: OnceLock<AuditSettings>,
+    pub(crate) scanner: OnceLock<Option<ScannerSettings>>,
     pub(crate) has_restricted_entries: OnceLock<bool>,
     pub(super) is_indexed: OnceLock<bool>,
     pub(super) level: OnceLock<Level>,

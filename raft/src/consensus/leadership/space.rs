@@ -148,6 +148,8 @@ fn is_allowed_when_full(command: &Command) -> bool {
                     | content_command::What::PurgeFiles(_)
                     | content_command::What::DeletesDone(_)
                     | content_command::What::CountSilent(_)
+                    | content_command::What::PutVerdicts(_)
+                    | content_command::What::ReleaseContent(_)
             )
         ),
         Some(command::What::Identity(IdentityCommand { what })) => {

@@ -16,7 +16,7 @@ use skep_placement::ids::{ContentId, Stamp};
 use crate::keys::{self, CondemnedKey, ContentKey, ContentPartsKey, Counter, UploadExpiryKey};
 use crate::state::buckets::multipart;
 use crate::state::contents::chunk::{self, validate};
-use crate::state::contents::manifest;
+use crate::state::contents::{manifest, verdict};
 use crate::state::files::quota_charge;
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::transaction::{Transaction, take, take_saturating};
@@ -24,7 +24,7 @@ use crate::state::{limits, read};
 use crate::store::{Family, StateError};
 use crate::wire::meta::v1::new_content::From;
 use crate::wire::meta::v1::{
-    ContentRecord, ManifestChunk, NewContent, PutFile, RejectionCode, StoredChunk,
+    ContentRecord, InfectedRecord, ManifestChunk, NewContent, PutFile, RejectionCode, StoredChunk,
 };
 use bytes::Bytes;
 
@@ -37,13 +37,19 @@ pub(crate) fn take_content(
     if put.size > limits::CONTENT_BYTES_MAX {
         return Err(invalid(format!("{} bytes exceed the maximum file size", put.size)));
     }
-    match required(new.from.as_ref(), "content")? {
+    let content = match required(new.from.as_ref(), "content")? {
         From::Inlined(bytes) => inlined(transaction, put, new, bytes),
         From::Chunks(list) => chunks(transaction, put, &list.chunks),
         From::Upload(upload) => committed_upload(transaction, put, ContentId(*upload)),
         From::Content(content) => shared(transaction, put, ContentId(*content)),
         From::Parts(joined) => multipart::join(transaction, put, joined),
+    }?;
+    if let Some(carried) = &put.verdict {
+        let record = read::expect(transaction.state(), &ContentKey { content })?;
+        let file = InfectedRecord { entry: put.entry.clone(), author: Bytes::new() };
+        verdict::put(transaction, content, record, (**carried).clone(), &file);
     }
+    Ok(content)
 }
 
 fn inlined(
@@ -219,6 +225,7 @@ pub(crate) fn release(
     let length =
         length(transaction.state().get(Family::Inline, &inlined)?.map_or(0, |bytes| bytes.len()));
     transaction.delete_bytes(Family::Inline, inlined);
+    verdict::forget(transaction, content, &record);
     transaction.delete(&key);
     transaction.count(|totals| {
         take(&mut totals.inline_bytes, length, "inline bytes")?;
@@ -273,6 +280,7 @@ pub(crate) fn take_apart(
     if record.chunks > 0 {
         condemn(transaction, content, &mut record, 0)?;
     } else {
+        verdict::forget(transaction, content, &record);
         transaction.delete(&ContentKey { content });
     }
     Ok(released)

@@ -138,6 +138,8 @@ fn is_maintenance(command: &Command) -> bool {
         | Content::PurgeFiles(_)
         | Content::DeletesDone(_)
         | Content::CountSilent(_)
+        | Content::PutVerdicts(_)
+        | Content::ReleaseContent(_)
         | Content::PinContent(_) => true,
     }
 }

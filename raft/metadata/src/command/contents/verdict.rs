@@ -1,0 +1,133 @@
+//! The commands of virus scanning: its settings, verdicts and releases.
+//!
+//! Invariant: a finding, its audit line and its author's notice are written together, and once.
+
+use skep_placement::ids::{ContentId, EntryId, RecordId};
+
+use crate::command::files::activity::deliver;
+use crate::keys::{ContentKey, InfectedKey, ScanProgressKey, ScannerKey};
+use crate::state::contents::{content, verdict};
+use crate::state::files::path;
+use crate::state::rejection::{Stop, invalid, refuse, required, text};
+use crate::state::transaction::Transaction;
+use crate::state::{audit, limits};
+use crate::wire::meta::v1::{
+    AuditRecord, Done, InfectedRecord, NewVerdict, NoticeKind, NoticeRecord, PutVerdicts,
+    RejectionCode, ScannerSettings, Verdict, VerdictKind,
+};
+
+const VERDICTS_MAX: usize = 100;
+
+/// Replaces the settings, except for their round.
+pub(crate) fn put_scanner(
+    transaction: &mut Transaction<'_>,
+    sent: &ScannerSettings,
+) -> Result<Done, Stop> {
+    text(&sent.address, "address of the scanner", limits::TEXT_BYTES_MAX)?;
+    text(&sent.exempt.join(" "), "list of exempt datasources", limits::TEXT_BYTES_MAX)?;
+    let round = transaction.get(&ScannerKey {})?.map_or(0, |was| was.round);
+    transaction.put(&ScannerKey {}, &ScannerSettings { round, ..sent.clone() });
+    Ok(Done::default())
+}
+
+/// Outdates all verdicts that are not final.
+pub(crate) fn scan_again(transaction: &mut Transaction<'_>) -> Result<Done, Stop> {
+    let was = transaction.get(&ScannerKey {})?.filter(|settings| settings.enabled);
+    let was = was.ok_or_else(|| invalid("virus scanning is off; enable it first"))?;
+    transaction.put(&ScannerKey {}, &ScannerSettings { round: was.round + 1, ..was });
+    Ok(Done::default())
+}
+
+pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutVerdicts) -> Result<Done, Stop> {
+    if command.verdicts.len() > VERDICTS_MAX {
+        return Err(invalid("the command has too many verdicts"));
+    }
+    command.verdicts.iter().try_for_each(|new| put_one(transaction, new))?;
+    if let Some(progress) = &command.progress {
+        transaction.put(&ScanProgressKey {}, progress);
+    }
+    Ok(Done::default())
+}
+
+fn put_one(transaction: &mut Transaction<'_>, new: &NewVerdict) -> Result<(), Stop> {
+    let target = required(new.target.as_ref(), "target")?;
+    let sent = required(new.verdict.as_ref(), "verdict")?;
+    text(&sent.reason, "reason", limits::NAME_BYTES_MAX)?;
+    if matches!(sent.kind(), VerdictKind::Unspecified | VerdictKind::Released) {
+        return Err(invalid("a scan cannot have this verdict"));
+    }
+    let content = ContentId(target.content);
+    let stored = transaction.get(&ContentKey { content })?;
+    let Some(record) = stored.filter(content::is_readable) else { return Ok(()) };
+    let is_infected = sent.kind() == VerdictKind::Infected;
+    let stays = |was: &Verdict| was.is_final() || (was.round > sent.round && !is_infected);
+    if record.verdict.as_deref().is_some_and(stays) {
+        return Ok(());
+    }
+    let stamp = transaction.stamp();
+    let file = InfectedRecord { entry: target.entry.clone(), author: target.author.clone() };
+    verdict::put(transaction, content, record, Verdict { stamp, ..sent.clone() }, &file);
+    if !is_infected {
+        return Ok(());
+    }
+    write_audit_line(
+        transaction,
+        "find-virus",
+        &file,
+        format!("{} in content {}", sent.reason, content.0),
+    )?;
+    if let Ok(author) = RecordId::try_from(target.author.as_ref()) {
+        let kind = NoticeKind::Infected.into();
+        let notice = NoticeRecord { kind, entry: file.entry, stamp, ..NoticeRecord::default() };
+        deliver(transaction, author, &notice)?;
+    }
+    Ok(())
+}
+
+/// Lets everybody read an infected or unscannable content from now on.
+pub(crate) fn release(transaction: &mut Transaction<'_>, content: u64) -> Result<Done, Stop> {
+    let content = ContentId(content);
+    let record = transaction.get(&ContentKey { content })?.unwrap_or_default();
+    let was = record.verdict.as_deref().cloned().unwrap_or_default();
+    match was.kind() {
+        VerdictKind::Unspecified | VerdictKind::Clean => {
+            return Err(refuse(RejectionCode::NotFound, "no blocked content has this id"));
+        }
+        VerdictKind::Released => return Ok(Done::default()),
+        VerdictKind::Infected | VerdictKind::Unscannable | VerdictKind::TooLarge => {}
+    }
+    let file = transaction.get(&InfectedKey { content })?.unwrap_or_default();
+    write_audit_line(
+        transaction,
+        "release-file",
+        &file,
+        format!("{} in content {}", was.reason, content.0),
+    )?;
+    let kind = VerdictKind::Released.into();
+    let released = Verdict { kind, stamp: transaction.stamp(), ..was };
+    verdict::put(transaction, content, record, released, &file);
+    Ok(Done::default())
+}
+
+fn write_audit_line(
+    transaction: &mut Transaction<'_>,
+    action: &str,
+    file: &InfectedRecord,
+    detail: String,
+) -> Result<(), Stop> {
+    let entry = EntryId::try_from(file.entry.as_ref()).unwrap_or(EntryId::ROOT);
+    let names = path::names_of(transaction.state(), entry)?;
+    let line = AuditRecord {
+        stamp: transaction.stamp(),
+        actor: Some(transaction.actor().clone()),
+        from: transaction.client_address().to_owned(),
+        request_id: transaction.request_id().to_owned(),
+        action: action.to_owned(),
+        subject: audit::shortened(names.join("/")),
+        entry: file.entry.clone(),
+        outcome: "done".to_owned(),
+        detail,
+        ..AuditRecord::default()
+    };
+    Ok(audit::put(transaction, &line)?)
+}
