@@ -14,6 +14,7 @@ pub(super) mod office;
 pub(super) mod policy;
 pub(super) mod rest;
 pub(super) mod role;
+pub(super) mod scan;
 mod table;
 pub(super) mod webhook;
 

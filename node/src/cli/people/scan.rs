@@ -1,0 +1,148 @@
+//! `skep scan`: sets up virus scanning, and lists and releases infected files.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::rest::{RestTarget, encoded, items};
+use super::table::{self, Column, text};
+use crate::cli::errors::CliError;
+use crate::cli::{amount, output};
+
+const AFTER_HELP: &str = "\
+An infected file stays listed, but nobody can read it until it is released. While the scanner
+fails, uploads go on, and files that were never scanned cannot be read.
+
+Examples:
+  skep scan enable 127.0.0.1:3310 --config /etc/skep/skep.toml
+  skep scan status --config /etc/skep/skep.toml
+  skep scan release 2-1742 --config /etc/skep/skep.toml";
+
+const COLUMNS: [Column; 6] = [
+    ("id", "/Id", text),
+    ("found", "/FoundAt", text),
+    ("finding", "/Name", text),
+    ("author", "/Author", text),
+    ("datasource", "/Datasource", text),
+    ("path", "/Path", text),
+];
+
+/// Scans files for viruses with ClamAV's clamd.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(in crate::cli) struct ScanArguments {
+    #[command(subcommand)]
+    command: ScanCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum ScanCommand {
+    /// Tests a scanner and switches scanning on. Omitted settings stay as they are.
+    Enable {
+        #[command(flatten)]
+        target: RestTarget,
+        /// The address at which every node reaches clamd.
+        #[arg(value_name = "HOST:PORT")]
+        address: String,
+        /// The datasources that are not scanned, or none. At first it is buckets.
+        #[arg(long, value_name = "DATASOURCES", value_delimiter = ',')]
+        exempt: Option<Vec<String>>,
+        /// The largest file that is scanned, at most clamd's MaxFileSize. At first it is 25MiB.
+        #[arg(long, value_name = "SIZE", value_parser = amount::size)]
+        max_size: Option<u64>,
+        /// The fate of files that are too large or reach a limit of clamd. At first they pass.
+        #[arg(long, value_parser = ["pass", "refuse"])]
+        unscannable: Option<String>,
+        /// Skips the test.
+        #[arg(long)]
+        force: bool,
+    },
+    /// Switches scanning off. Infected files stay blocked.
+    Disable(RestTarget),
+    /// Has a scanner judge a harmless text, and prints its version.
+    Test {
+        #[command(flatten)]
+        target: RestTarget,
+        /// The address of clamd. If omitted, it is the saved one.
+        #[arg(value_name = "HOST:PORT")]
+        address: Option<String>,
+    },
+    /// Shows whether the scanner works, and lists the infected files.
+    Status(RestTarget),
+    /// Scans all files in the background, such as older ones or after new signatures.
+    Again(RestTarget),
+    /// Lets everybody read a blocked file and its copies. No later scan blocks it again.
+    Release {
+        #[command(flatten)]
+        target: RestTarget,
+        /// The id that the status or the refusal names.
+        id: String,
+    },
+}
+
+pub(in crate::cli) fn run(arguments: ScanArguments) -> Result<(), CliError> {
+    match arguments.command {
+        ScanCommand::Enable { target, address, mut exempt, max_size, unscannable, force } => {
+            if let Some(names) = &mut exempt {
+                names.retain(|name| name != "none");
+            }
+            let settings = json!({
+                "Enabled": true,
+                "Address": address,
+                "ExemptDatasources": exempt,
+                "MaxBytes": max_size,
+                "RefuseUnscannable": unscannable.map(|fate| fate == "refuse"),
+                "Force": force,
+            });
+            let done = "virus scanning is on; older files are scanned when they are first read, \
+                        or by `skep scan again`";
+            target.change("PUT /a/skep/scan", &settings, done)
+        }
+        ScanCommand::Disable(target) => {
+            let done = "virus scanning is off; infected files stay blocked until they are released";
+            target.change("PUT /a/skep/scan", &json!({"Enabled": false}), done)
+        }
+        ScanCommand::Test { target, address } => {
+            let scanner = json!({"Address": address.unwrap_or_default()});
+            let answer = target.call("POST /a/skep/scan/test", &scanner)?;
+            target.report(&answer, &format!("the scanner works: {}", text(&answer["Version"])));
+            Ok(())
+        }
+        ScanCommand::Status(target) => {
+            let status = target.get("/a/skep/scan/status")?;
+            target.report(&status, &headline(&status));
+            if !target.json {
+                print_findings(&status);
+            }
+            Ok(())
+        }
+        ScanCommand::Again(target) => {
+            let done = "all files will be scanned again; `skep scan status` shows when that ends";
+            target.change("POST /a/skep/scan/again", &json!({}), done)
+        }
+        ScanCommand::Release { target, id } => {
+            let call = format!("POST /a/skep/scan/release/{}", encoded(&id));
+            target.change(&call, &json!({}), "the file and its copies can be read again")
+        }
+    }
+}
+
+fn headline(status: &Value) -> String {
+    let address = text(&status["Address"]);
+    match text(&status["Error"]).as_str() {
+        _ if status["Enabled"] != true => "virus scanning is off".to_owned(),
+        "" => format!("virus scanning is on, and {address} works: {}", text(&status["Version"])),
+        error => format!("virus scanning is on, but {address} fails: {error}"),
+    }
+}
+
+fn print_findings(status: &Value) {
+    table::print(items(&status["Findings"]), &COLUMNS, "no infected file is known");
+    for (field, lead) in [
+        ("ScanningAgain", "all files are being scanned again in"),
+        ("Incomplete", "there may be more infected files in"),
+    ] {
+        if !items(&status[field]).is_empty() {
+            output::note(&format!("{lead} {}", text(&status[field])));
+        }
+    }
+}
