@@ -327,8 +327,19 @@ pub struct Failure {
     pub(crate) items_done: u32,
     /// The id of the delete marker that was found instead of a version, or 0.
     pub(crate) marker: u64,
+    /// The reason, if virus scanning keeps a content from its reader.
+    pub(crate) scan: Option<ScanRefusal>,
     /// True if that marker is called `null`.
     pub(crate) is_null_marker: bool,
+}
+
+/// The reason why virus scanning keeps a content from its reader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ScanRefusal {
+    /// Its verdict forbids reading it.
+    Blocked,
+    /// It has no verdict, and the scanner fails or is busy.
+    NotScanned,
 }
 
 /// The item of a refused request, for the audit log.
@@ -365,6 +376,7 @@ impl Failure {
             item: None,
             items_done: 0,
             marker: 0,
+            scan: None,
             is_null_marker: false,
         }
     }

@@ -34,6 +34,7 @@ mod qr;
 pub mod request;
 pub mod rest;
 mod s3;
+mod scanning;
 pub mod search;
 pub mod secret;
 pub mod server;

@@ -18,6 +18,7 @@ pub mod outside;
 pub mod peer_requests;
 mod proposal;
 pub mod protocols;
+pub(crate) mod scanning;
 mod scrub;
 mod status;
 pub mod tolerance;

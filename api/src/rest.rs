@@ -28,6 +28,7 @@ pub(crate) mod placement;
 pub(crate) mod policies;
 pub(crate) mod purge;
 pub(crate) mod rights;
+pub(crate) mod scanning;
 pub(crate) mod search;
 pub(crate) mod security;
 pub(crate) mod session;
@@ -82,6 +83,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/tree/delete", post(tree::delete))
         .route("/tree/batch", post(batch::batch))
         .route("/tree/restore", post(tree::restore))
+        .merge(scanning::routes())
         .merge(undo::routes())
         .merge(office::routes())
         .route("/search/nodes", post(search::search_nodes))

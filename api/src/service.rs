@@ -22,6 +22,7 @@ use self::content::arriving_bytes;
 use self::files::page_hints;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
+use crate::ports::scanning::RunningScans;
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::request::context::RequestContext;
 use crate::request::read_ids::RequestMetadata;
@@ -128,6 +129,7 @@ pub struct ServiceState {
     recent_reads: Arc<Mutex<audit::reads::RecentReads>>,
     arriving: arriving_bytes::ArrivingBytes,
     system_turns: Arc<system_turns::SystemTurns>,
+    scans: RunningScans,
     /// The memory for results that are not streamed, by account.
     collected: Budget<RecordId>,
 }
@@ -154,6 +156,7 @@ impl Service {
             visitors: Arc::default(),
             arriving: arriving_bytes::ArrivingBytes::default(),
             system_turns: Arc::default(),
+            scans: RunningScans::default(),
             collected,
         }))
     }
@@ -165,6 +168,10 @@ impl Service {
 
     pub(crate) fn scan_turns(&self) -> &scan_turns::ScanTurns {
         &self.scan_turns
+    }
+
+    pub(crate) fn scans(&self) -> &RunningScans {
+        &self.scans
     }
 
     pub(crate) fn metadata(&self) -> &RequestMetadata {

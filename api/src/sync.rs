@@ -30,7 +30,7 @@ use self::refusal::NamedPaths;
 use crate::app::{App, Caller};
 use crate::auth::rights::WriteTree;
 use crate::dav::{self, path};
-use crate::error_code::{ErrorCode, Failure};
+use crate::error_code::{ErrorCode, Failure, ScanRefusal};
 use crate::exchange::site::Site;
 use crate::limits;
 use crate::request::app_call::AppCall;
@@ -54,8 +54,14 @@ pub(crate) fn routes() -> Router<App> {
 async fn handle(State(app): State<App>, site: Site, request: Request) -> Response {
     let method = request.method().clone();
     let offers_oauth = can_use_oauth(&site, &request);
+    let agent = request.headers().get(USER_AGENT).cloned();
     let served = Box::pin(dispatch(app, request)).await;
+    let is_unscanned = served.as_ref().is_err_and(|it| it.scan == Some(ScanRefusal::NotScanned));
     let mut response = served.unwrap_or_else(|failure| error_response(&failure, &method));
+    let agent = agent.as_ref().filter(|_| is_unscanned).and_then(|agent| agent.to_str().ok());
+    if agent.is_some_and(|agent| Quirk::StopsWhenUnavailable.applies_to(agent)) {
+        *response.status_mut() = StatusCode::BAD_GATEWAY;
+    }
     if offers_oauth && response.status() == StatusCode::UNAUTHORIZED {
         let challenge = HeaderValue::from_static("Bearer realm=\"Skep\"");
         response.headers_mut().append(WWW_AUTHENTICATE, challenge);

@@ -104,6 +104,7 @@ impl Thumbnails {
         if file.size() == 0 || is_too_large(&file.entry.name, file.size()) {
             return Err(unsuitable);
         }
+        file.check_verdict().await?;
         let datasource = file.place().datasource().0;
         let job = ThumbnailJob {
             key: ThumbnailKey { datasource, content: file.version.content, pixels, page },

@@ -2,7 +2,7 @@
 //!
 //! All names are listed first, so that a selection that is too large is refused with an HTTP error
 //! status. The archive contains the entries that the caller may download, and leaves out recycle
-//! bins.
+//! bins. A short text stands in for a file that the virus scanner has blocked.
 //!
 //! Invariant: an archive that cannot be finished is aborted before its central directory, so it
 //! never looks complete. Its names and versions are those of one instant in each datasource.
@@ -11,6 +11,7 @@ mod encoder;
 pub(crate) mod members;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
@@ -25,7 +26,7 @@ use skep_placement::ids::{EntryId, VersionId};
 use self::encoder::{ZipEncoder, ZipEntry, ZipError};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadContent};
-use crate::error_code::{ErrorCode, Failure};
+use crate::error_code::{ErrorCode, Failure, ScanRefusal};
 use crate::exchange::download::{DownloadMode, attachment};
 use crate::limits;
 use crate::ports::{BodyError, ByteStream};
@@ -33,7 +34,7 @@ use crate::request::context::RequestContext;
 use crate::request::transfer_retry::TransferRetry;
 use crate::service::Service;
 use crate::service::collected_size::CollectedSize;
-use crate::service::content::unrestored;
+use crate::service::content::{OpenFile, unrestored};
 use crate::service::files::tree::{StatRequest, entry_id, is_folder};
 use crate::service::files::tree_walk::TreeWalk;
 use crate::service::paths::place::Place;
@@ -45,6 +46,10 @@ const DIRECTORY_ENTRY_BYTES: usize = 300;
 /// The maximum number of bytes that are copied at once. The rest of a chunk stays charged to the
 /// budget for reads.
 const PIECE_BYTES: usize = 128 * 1024;
+
+/// The number of files, and the time, with which an archive tries the virus scanner beforehand.
+const FILES_TRIED_MAX: usize = 100;
+const TRIAL_WAIT: Duration = Duration::from_secs(8);
 
 const WIDE_BACKSLASH: char = '\u{ff3c}';
 const WIDE_COLON: char = '\u{ff1a}';
@@ -69,6 +74,7 @@ pub(crate) struct Archive {
     memory: CollectedSize,
 }
 
+#[derive(Clone)]
 struct ArchiveEntry {
     /// The index of the selected item, and the path below it.
     selected: usize,
@@ -202,6 +208,12 @@ impl Archive {
         if mode == DownloadMode::HeadOnly {
             return Ok(headers.into_response());
         }
+        if self.service.metadata().system_stale().scanner()?.is_some_and(|it| it.enabled) {
+            tokio::time::timeout(TRIAL_WAIT, Box::pin(self.try_scanner()))
+                .await
+                .unwrap_or(Ok(()))?;
+            self.context = self.context.continued();
+        }
         if let Some((proof, _)) = self.selected.first() {
             self.service.take_download(proof, &self.versions.hash(), &self.context).await?;
         }
@@ -220,6 +232,21 @@ impl Archive {
         Ok((headers, Body::from_stream(pieces)).into_response())
     }
 
+    /// Fails if the first files need a scanner that is down. Later, the archive can only break off.
+    async fn try_scanner(&mut self) -> Result<(), Failure> {
+        let files = self.entries.iter().filter(|entry| !entry.is_folder).take(FILES_TRIED_MAX);
+        let files: Vec<ArchiveEntry> = files.cloned().collect();
+        for entry in files {
+            if let Ok(file) = self.open_file(&entry).await
+                && let Err(failure) = file.check_verdict().await
+                && failure.scan == Some(ScanRefusal::NotScanned)
+            {
+                return Err(failure);
+            }
+        }
+        Ok(())
+    }
+
     /// Opens a file with the rights that the caller has now, and returns its size and its bytes.
     async fn open(&mut self, entry: &ArchiveEntry) -> Result<(u64, ByteStream), Failure> {
         let mut retry = TransferRetry::default();
@@ -232,6 +259,12 @@ impl Archive {
     }
 
     async fn try_open(&mut self, entry: &ArchiveEntry) -> Result<(u64, ByteStream), Failure> {
+        let file = self.open_file(entry).await?;
+        let size = file.size();
+        Ok((size, file.read_uncounted(0, size, &self.context.continued()).await?))
+    }
+
+    async fn open_file(&mut self, entry: &ArchiveEntry) -> Result<OpenFile, Failure> {
         let (service, context) = (&self.service, self.context.continued());
         let (proof, _) = &mut self.selected[entry.selected];
         if proof.is_old() {
@@ -241,9 +274,7 @@ impl Archive {
         }
         let path = proof.subject().path().descendant(&entry.below)?;
         let proof = proof.also_in_part(&service.metadata().system_stale(), &path)?;
-        let file = service.open_listed(proof, (entry.id, entry.version), &context).await?;
-        let size = file.size();
-        Ok((size, file.read_uncounted(0, size, &context).await?))
+        service.open_listed(proof, (entry.id, entry.version), &context).await
     }
 }
 
@@ -295,7 +326,14 @@ impl ZipStream {
         if entry.is_folder {
             next.name.push('/');
         } else {
-            let (size, bytes) = self.archive.open(&entry).await?;
+            let (size, bytes) = match self.archive.open(&entry).await {
+                Err(failure) if failure.scan == Some(ScanRefusal::Blocked) => {
+                    next.name.push_str(" (left out).txt");
+                    let note = Bytes::from(format!("{}\n", failure.detail));
+                    (note.len() as u64, Box::pin(stream::iter([Ok(note)])) as ByteStream)
+                }
+                opened => opened?,
+            };
             next.size = size;
             self.file = Some(bytes);
         }

@@ -61,7 +61,10 @@ pub(crate) async fn open(caller: &Caller, sent: OfficeOpenRequest) -> Result<Off
         entry_id(&caller.service().stat(proof, StatRequest::default(), caller.context()).await?)
     };
     let document = Document::find(caller.continued(), id).await?;
-    let name = document.download().await?.entry.name;
+    let file = document.download().await?;
+    // The editor would be refused too, but cannot tell the person why.
+    file.check_verdict().await?;
+    let name = file.entry.name;
     let may_write = document.may_write().await?;
     let wopi_src = format!("{}/_/wopi/files/{id}", settings.skep_url);
     let found = discovery::cached(caller.app(), settings).await?;

@@ -62,6 +62,8 @@ pub enum OutsideServer {
     BackupTarget,
     /// The office editor.
     Editor,
+    /// The virus scanner.
+    Scanner,
     /// The receiver of a webhook.
     Webhook,
 }
@@ -75,6 +77,7 @@ impl OutsideServer {
             Self::Provider => "provider",
             Self::BackupTarget => "backup",
             Self::Editor => "editor",
+            Self::Scanner => "scanner",
             Self::Webhook => "webhook",
         });
     }
@@ -88,6 +91,7 @@ pub struct OutsideOutages(Arc<Mutex<KnownOutages>>);
 #[derive(Debug, Default)]
 struct KnownOutages {
     mail: Option<String>,
+    scanner: Option<String>,
     connectors: BTreeMap<String, SignInOutage>,
     editor: Vec<String>,
 }
@@ -110,6 +114,14 @@ impl OutsideOutages {
     /// Replaces the warnings about the office editor.
     pub(crate) fn set_editor(&self, warnings: Vec<String>) {
         self.known().editor = warnings;
+    }
+
+    /// Notes why the virus scanner fails, or that it works.
+    pub(crate) fn set_scanner(&self, error: Option<String>) {
+        let was = std::mem::replace(&mut self.known().scanner, error.clone());
+        if let (None, Some(error)) = (was, error) {
+            tracing::warn!(%error, "the virus scanner fails");
+        }
     }
 
     /// Notes why a connector's server has failed during a sign-in, or that it has answered.
@@ -147,7 +159,10 @@ impl OutsideOutages {
             })
         });
         let mail = known.mail.iter().map(|error| format!("mail is waiting to be sent: {error}"));
-        mail.chain(connectors).chain(known.editor.iter().cloned()).collect()
+        let scanner = known.scanner.iter().map(|error| {
+            format!("unscanned files cannot be read, because the virus scanner fails at {error}")
+        });
+        mail.chain(scanner).chain(connectors).chain(known.editor.iter().cloned()).collect()
     }
 
     fn known(&self) -> MutexGuard<'_, KnownOutages> {

@@ -12,6 +12,8 @@ pub(crate) enum Quirk {
     MirrorsListings,
     /// It knows a file by `oc:id`, so it cannot have stored the hashed numbers of `oc:fileid`.
     LastingFileIds,
+    /// It may end its whole sync if one download gets 503.
+    StopsWhenUnavailable,
     /// It can sign in by OAuth. Others that get the offer no longer ask for a password.
     OAuthOffer,
     /// It sends some saves as a deletion and an upload.
@@ -48,7 +50,7 @@ const CLIENTS: &[KnownClient] = &[
     // Nextcloud's and ownCloud's desktop clients.
     KnownClient {
         mark: Mark::AnyOf(&["mirall"]),
-        quirks: &[Quirk::MirrorsListings, Quirk::LastingFileIds],
+        quirks: &[Quirk::MirrorsListings, Quirk::LastingFileIds, Quirk::StopsWhenUnavailable],
     },
     KnownClient { mark: Mark::AllOf(&["mirall/", "ownCloud"]), quirks: &[Quirk::OAuthOffer] },
     KnownClient {

@@ -107,6 +107,6 @@ fn uuid_of(text: &str) -> Result<RecordId, Failure> {
     text.parse().map_err(|_no_uuid| Failure::new(ErrorCode::BadRequest, "the id is not a UUID"))
 }
 
-fn done(message: &str) -> Response {
+pub(super) fn done(message: &str) -> Response {
     answer(DoneResponse { success: true, message: message.to_owned() })
 }

@@ -39,6 +39,7 @@ mod short_upload;
 mod text;
 pub(crate) mod unrestored;
 pub(super) mod upload_pin;
+pub(crate) mod verdict;
 
 pub use open_file::{OpenFile, OpenRequest};
 

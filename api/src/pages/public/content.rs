@@ -75,6 +75,8 @@ pub(super) async fn view(
     let mut content_type = HeaderValue::from_static(kind);
     let (sample_bytes, context) = (ENCODING_SAMPLE_BYTES as u64, visit.caller.context());
     if kind.starts_with("text/")
+        && (DownloadMode::of(&parts.method) == DownloadMode::Body
+            || file.check_verdict().await.is_ok())
         && let Some(read) = file.peek_text(sample_bytes, None, context).await?
     {
         let named = format!("text/plain; charset={}", read.encoding.name().to_lowercase());

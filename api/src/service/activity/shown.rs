@@ -29,7 +29,7 @@ use crate::service::people::outsiders::{Outsiders, SOMEBODY};
 pub(crate) struct ActivityItem {
     /// The same text on every node, by which clients recognise an activity.
     id: String,
-    /// Create, Update, Move, Delete, Read, UpdateComment, Mention, Share, Remove or Flag.
+    /// Create, Update, Move, Delete, Read, UpdateComment, Mention, Share, Remove, Flag or Block.
     #[serde(rename = "type")]
     kind: &'static str,
     /// A sentence in plain text.
@@ -52,7 +52,7 @@ pub(crate) struct ActivityItem {
 /// The actor or the object of an activity.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ActivityParty {
-    /// Person, Document, Folder, Cell, Link or Collection.
+    /// Person, Application, Document, Folder, Cell, Link or Collection.
     #[serde(rename = "type")]
     kind: &'static str,
     /// The login of a person, or a UUID.
@@ -188,6 +188,11 @@ impl NoticeReader<'_> {
     }
 
     fn actor(&self, notice: &NoticeRecord) -> Result<ActivityParty, Failure> {
+        if notice.kind() == NoticeKind::Infected {
+            let name = "The virus scanner".to_owned();
+            let kind = "Application";
+            return Ok(ActivityParty { kind, name, id: String::new(), href: String::new() });
+        }
         let id = record_id(&notice.actor);
         let mut user = self.caller.view().user(id)?;
         // Unlike a change, a read is visible nowhere else. Its notice must not name a person whom
@@ -236,6 +241,7 @@ fn wording(kind: NoticeKind) -> (&'static str, &'static str) {
         NoticeKind::DeletedIn => ("Delete", "permanently deleted something in"),
         NoticeKind::MassChange => ("Flag", "deleted or overwrote"),
         NoticeKind::Read => ("Read", "opened"),
+        NoticeKind::Infected => ("Block", "blocked"),
         NoticeKind::Commented => ("UpdateComment", "commented on"),
         NoticeKind::Mentioned => ("Mention", "mentioned you in"),
         NoticeKind::Shared => ("Share", "added you to"),

@@ -63,7 +63,8 @@ pub(crate) async fn run(service: &Service) {
     let ((), (), (), ()) = tokio::join!(notify, sweep, count, super::reads::run(service));
 }
 
-pub(super) async fn led_datasources(service: &Service) -> Vec<DatasourceId> {
+/// Public: it tells only which groups this node leads.
+pub(crate) async fn led_datasources(service: &Service) -> Vec<DatasourceId> {
     let all = service.metadata().system_stale().datasources().map_err(Failure::from);
     let mut led = Vec::new();
     for record in all.unwrap_or_default() {

@@ -178,7 +178,9 @@ impl OpenFile {
         self.cover(offset, length, context).await?;
         if self.proof.who().identity().link {
             let content = [&self.entry.entry[..], &self.version.version].concat();
-            Box::pin(self.service.take_download(&self.proof, &content, context)).await?;
+            // A scan may have used up the request's time.
+            let context = Box::new(context.continued());
+            Box::pin(self.service.take_download(&self.proof, &content, &context)).await?;
         }
         Ok(())
     }
@@ -214,6 +216,7 @@ impl OpenFile {
             }
             self.first = found;
         }
+        self.check_verdict().await?;
         let range = offset..offset.saturating_add(length);
         unrestored::check_range(&self.service, self.place().datasource(), &self.first, range).await
     }

@@ -31,6 +31,7 @@ impl OpenFile {
     ) -> Result<Option<FileText>, Failure> {
         let (size, mut bytes) = (self.size(), Vec::<u8>::new());
         if size > 0 {
+            self.check_verdict().await?;
             let datasource = self.place().datasource();
             let length = size.min(bytes_max);
             unrestored::check_range(&self.service, datasource, &self.first, 0..length).await?;

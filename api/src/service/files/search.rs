@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::DatasourceId;
+use tokio::time::Instant;
 
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadContent, ReadTree};
@@ -16,6 +17,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::ports::Random;
 use crate::search::{ChosenIndexes, Passage, SearchHit, SearchTerms, SubtreeKey, limits};
 use crate::service::collected_size::CollectedSize;
+use crate::service::content::verdict;
 use crate::service::files::tree::entry_id;
 use crate::service::paths::place::Place;
 
@@ -107,7 +109,28 @@ pub(crate) async fn passages(
         }
     }
     let mut found = indexes.passages(caller.app(), terms, versions).await;
-    results.iter().map(|result| found.remove(&key(result)).unwrap_or_default()).collect()
+    let deadline = Instant::now() + verdict::EXCERPTS_WAIT;
+    let mut passages = Vec::new();
+    for some in results.chunks(verdict::EXCERPTS_AT_ONCE) {
+        let mut checks = Vec::new();
+        for result in some {
+            let passage = found.remove(&key(result)).unwrap_or_default();
+            checks.push(unless_blocked(caller, result, passage, deadline));
+        }
+        passages.extend(join_all(checks).await);
+    }
+    passages
+}
+
+async fn unless_blocked(
+    caller: &Caller,
+    (entry, place): &(Entry, Place),
+    passage: Passage,
+    deadline: Instant,
+) -> Passage {
+    let is_shown = passage.is_empty()
+        || verdict::allows_excerpt(caller.service(), place.datasource(), entry, deadline).await;
+    if is_shown { passage } else { Passage::new() }
 }
 
 /// The visitors of a link get no text here, because their downloads are counted.

@@ -24,6 +24,7 @@ use super::schedule::JobSchedule;
 use super::undo_job::{UndoWork, is_undo};
 use super::{Service, job_id, leftovers, restore_job, transfer_job};
 use crate::error_code::{ErrorCode, Failure};
+use crate::ports::scanning::ContentScanner;
 use crate::request::context::RequestContext;
 use crate::service::command_of;
 use crate::{limits, metrics};
@@ -64,6 +65,7 @@ impl Worker {
                 self.run_jobs(stop.clone()),
                 stop.run_until_cancelled(Box::pin(self.keep_sweeping())),
                 stop.run_until_cancelled(activities),
+                stop.run_until_cancelled(self.service.keep_scanning()),
                 stop.run_until_cancelled(shares)
             );
         })

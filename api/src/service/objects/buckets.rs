@@ -30,7 +30,7 @@ use crate::service::workspaces::{WorkspaceChange, WorkspaceRequest};
 /// The attribute of a workspace that was created as a bucket. Its value is the requested region.
 pub(crate) const MARK: &str = "S3_BUCKET";
 /// The datasource of new buckets. It keeps only its history, so that backup tools can free space.
-pub(super) const DATASOURCE: &str = "buckets";
+pub(crate) const DATASOURCE: &str = "buckets";
 
 /// Returns a workspace in which the caller has any right.
 pub(crate) fn find(caller: &Caller, name: &str) -> Result<Arc<WorkspaceRecord>, Failure> {

@@ -19,7 +19,7 @@ const LAYERS: [&[&str]; 6] = [
         "secret",
     ],
     &["app", "auth", "connectors", "search", "service", "thumbnails"],
-    &["exchange", "office", "undo", "webhooks"],
+    &["exchange", "office", "scanning", "undo", "webhooks"],
     PROTOCOLS,
     &["pages", "sync"],
     &["server"],

@@ -51,9 +51,12 @@ impl StagedCopy<'_> {
         carried: Option<CarriedVersion>,
     ) -> Result<(), Failure> {
         let version = required(opened.version.clone(), "version")?;
+        // Otherwise a copy into a datasource that is not scanned would be readable.
+        let verdict = opened.verdict.clone().filter(|verdict| verdict.is_final());
         let written = self.write_copy(opened, &version).await?;
         let carried = carried.map(|it| CarriedVersion { record: Some(version.clone()), ..it });
-        self.commit(names, entry, written, version, carried).await
+        let put = PutFile { carried: carried.map(Box::new), verdict, ..PutFile::default() };
+        self.commit(names, entry, written, version, put).await
     }
 
     async fn write_copy(
@@ -99,7 +102,7 @@ impl StagedCopy<'_> {
         entry: &Entry,
         written: Written,
         version: VersionRecord,
-        carried: Option<CarriedVersion>,
+        inherited: PutFile,
     ) -> Result<(), Failure> {
         // A file that was uploaded in parts has only the checksums of its chunks, which reading
         // checks.
@@ -118,7 +121,7 @@ impl StagedCopy<'_> {
         }
         // Copying may have taken a long time, so recheck the rights.
         let target = self.fresh_target().await?;
-        let is_older = carried.as_ref().is_some_and(|carried| carried.is_older);
+        let is_older = inherited.carried.as_ref().is_some_and(|carried| carried.is_older);
         let put = PutFile {
             path: Some(self.built_path(names)),
             entry: id_bytes(self.id_for(names, entry)),
@@ -127,11 +130,10 @@ impl StagedCopy<'_> {
             blake3: Bytes::copy_from_slice(&written.blake3),
             md5: written.md5.map(|md5| Bytes::copy_from_slice(&md5)).unwrap_or_default(),
             mtime: if is_older { version.mtime } else { entry.mtime },
-            carried: carried.map(Box::new),
             media_type: version.media_type,
             properties: version.properties,
             condition: Some(Precondition { must_not_exist: !is_older, ..Precondition::default() }),
-            ..Default::default()
+            ..inherited
         };
         let context = self.running.context().until(Instant::now() + limits::JOB_STEP_WAIT);
         match self.running.service().commit_content(Arc::new(target), put, written, &context).await

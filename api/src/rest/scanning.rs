@@ -1,0 +1,83 @@
+//! `/a/skep/scan`: the virus scanner, for administrators.
+
+use axum::extract::Path;
+
+use crate::exchange::rest_error::RestError;
+use crate::exchange::route_table::{RouteTable, get, post};
+use crate::exchange::wire::{RestRequest, RestResult, answer};
+use crate::rest::messages::DoneResponse;
+use crate::rest::sign_in::done;
+use crate::scanning::administration::{
+    self, ScanSettings, ScanStatus, ScannerTest, ScannerVersion,
+};
+
+pub(crate) fn routes() -> RouteTable {
+    RouteTable::new()
+        .route("/skep/scan", get(settings).put(change))
+        .route("/skep/scan/test", post(test))
+        .route("/skep/scan/status", get(status))
+        .route("/skep/scan/again", post(again))
+        .route("/skep/scan/release/{id}", post(release))
+}
+
+/// Returns the settings of virus scanning, for administrators.
+#[utoipa::path(
+    get, path = "/a/skep/scan", tag = "scanning", operation_id = "scan_settings",
+    responses((status = 200, body = ScanSettings))
+)]
+pub(crate) async fn settings(request: RestRequest) -> RestResult {
+    Ok(answer(administration::settings(&request.caller().await?)?))
+}
+
+/// Changes the settings of virus scanning, for administrators. It tests a new scanner first.
+#[utoipa::path(
+    put, path = "/a/skep/scan", tag = "scanning", operation_id = "put_scan_settings",
+    request_body = ScanSettings,
+    responses((status = 200, body = ScanSettings), (status = 400, body = RestError))
+)]
+pub(crate) async fn change(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    Ok(answer(Box::pin(administration::change(&caller, request.json()?)).await?))
+}
+
+/// Has a virus scanner judge a harmless text, for administrators.
+#[utoipa::path(
+    post, path = "/a/skep/scan/test", tag = "scanning", operation_id = "test_scanner",
+    request_body = ScannerTest,
+    responses((status = 200, body = ScannerVersion), (status = 400, body = RestError))
+)]
+pub(crate) async fn test(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    Ok(answer(Box::pin(administration::test(&caller, request.json()?)).await?))
+}
+
+/// Returns the state of the virus scanner and the infected files, for administrators.
+#[utoipa::path(
+    get, path = "/a/skep/scan/status", tag = "scanning", operation_id = "scan_status",
+    responses((status = 200, body = ScanStatus))
+)]
+pub(crate) async fn status(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    Ok(answer(Box::pin(administration::status(&caller)).await?))
+}
+
+/// Scans all files again in the background, for administrators.
+#[utoipa::path(
+    post, path = "/a/skep/scan/again", tag = "scanning", operation_id = "scan_again",
+    responses((status = 200, body = DoneResponse), (status = 400, body = RestError))
+)]
+pub(crate) async fn again(request: RestRequest) -> RestResult {
+    Box::pin(administration::scan_again(&request.caller().await?)).await?;
+    Ok(done("all files will be scanned again"))
+}
+
+/// Lets everybody read a blocked file and its copies from now on, for administrators.
+#[utoipa::path(
+    post, path = "/a/skep/scan/release/{Id}", tag = "scanning", operation_id = "release_file",
+    params(("Id" = String, Path, description = "the id from the status or from a refusal")),
+    responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
+)]
+pub(crate) async fn release(Path(id): Path<String>, request: RestRequest) -> RestResult {
+    Box::pin(administration::release(&request.caller().await?, &id)).await?;
+    Ok(done("the file is released"))
+}

@@ -1,0 +1,273 @@
+//! What administrators do with the virus scanner: set it up, test it, and see and release findings.
+
+use std::net::Ipv6Addr;
+
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+use skep_metadata::level::Level;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
+    ClusterCommand, ContentCommand, InfectedContent, ScannerSettings, answer, cluster_command,
+    command, content_command, query,
+};
+use skep_placement::ids::{DatasourceId, GroupId};
+use utoipa::ToSchema;
+
+use super::{clamd, limits};
+use crate::app::Caller;
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::content::verdict::release_id;
+use crate::service::lookup::datasource_named;
+use crate::service::objects::buckets;
+use crate::service::paths::instant;
+use crate::service::people::identity::record_id;
+
+/// The settings of virus scanning. A change keeps the fields that it omits.
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase", default, deny_unknown_fields)]
+pub(crate) struct ScanSettings {
+    /// True if files are scanned. Infected ones stay blocked either way.
+    enabled: Option<bool>,
+    /// The `HOST:PORT` at which every node reaches `clamd`.
+    address: Option<String>,
+    /// The names of the datasources that are not scanned.
+    exempt_datasources: Option<Vec<String>>,
+    /// The size of the largest file that is scanned. It must not exceed `clamd`'s `MaxFileSize`.
+    max_bytes: Option<u64>,
+    /// Blocks the files that are too large, or that reach a limit of the scanner.
+    refuse_unscannable: Option<bool>,
+    /// Enables a scanner without testing it first. It is never returned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    force: Option<bool>,
+}
+
+/// A scanner to test.
+#[derive(Debug, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase", default, deny_unknown_fields)]
+pub(crate) struct ScannerTest {
+    /// Its `HOST:PORT`. If empty, it is the saved one.
+    address: String,
+}
+
+/// A scanner that works.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct ScannerVersion {
+    /// Its own words for its version and that of its signatures.
+    version: String,
+}
+
+/// The state of virus scanning.
+#[derive(Debug, Default, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct ScanStatus {
+    enabled: bool,
+    address: String,
+    /// The scanner's version, if it is enabled and works.
+    version: String,
+    /// The reason why it does not work for this node, or empty.
+    error: String,
+    /// The datasources in which the scan of all files has not ended.
+    scanning_again: Vec<String>,
+    /// The datasources that did not answer, or that have more findings than are listed.
+    incomplete: Vec<String>,
+    /// The infected contents, newest first.
+    findings: Vec<ScanFinding>,
+}
+
+/// An infected content. Copies and versions may share it.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct ScanFinding {
+    /// The id by which it is released.
+    id: String,
+    /// The scanner's name for what it has found.
+    name: String,
+    datasource: String,
+    /// The path in that datasource of the file in which it was found. Empty if that is deleted.
+    path: String,
+    /// The login of the user who was told about it, or empty.
+    author: String,
+    /// The time of the finding, as RFC 3339.
+    found_at: String,
+}
+
+pub(crate) fn settings(caller: &Caller) -> Result<ScanSettings, Failure> {
+    let _may_administer = caller.administer()?;
+    stored(caller.view()).map(shown)
+}
+
+/// Changes the settings. A scanner that comes into use must pass the test first.
+pub(crate) async fn change(caller: &Caller, sent: ScanSettings) -> Result<ScanSettings, Failure> {
+    let _may_administer = caller.administer()?;
+    let was = stored(caller.view())?;
+    let wanted = ScannerSettings {
+        enabled: sent.enabled.unwrap_or(was.enabled),
+        address: sent.address.as_deref().unwrap_or(&was.address).trim().to_owned(),
+        exempt: sent.exempt_datasources.unwrap_or_else(|| was.exempt.clone()),
+        bytes_max: sent.max_bytes.unwrap_or(was.bytes_max),
+        refuses_unscannable: sent.refuse_unscannable.unwrap_or(was.refuses_unscannable),
+        round: was.round,
+    };
+    if wanted.enabled || !wanted.address.is_empty() {
+        check_address(&wanted.address)?;
+    }
+    if !(1..=limits::BYTES_MAX_HIGHEST).contains(&wanted.bytes_max) {
+        let why = "MaxBytes: use at least 1 byte, and less than 2 GiB";
+        return Err(Failure::new(ErrorCode::BadRequest, why));
+    }
+    for name in &wanted.exempt {
+        if name != buckets::DATASOURCE && !was.exempt.contains(name) {
+            datasource_named(caller.view(), name)?;
+        }
+    }
+    let is_new = wanted.enabled && !(was.enabled && was.address == wanted.address);
+    if is_new && sent.force != Some(true) {
+        probe(&wanted.address).await?;
+    }
+    if wanted != was {
+        propose(caller, cluster_command::What::PutScanner(wanted.clone())).await?;
+    }
+    Ok(shown(wanted))
+}
+
+pub(crate) async fn test(caller: &Caller, sent: ScannerTest) -> Result<ScannerVersion, Failure> {
+    let _may_administer = caller.administer()?;
+    let address = match sent.address.trim() {
+        "" => stored(caller.view())?.address,
+        named => named.to_owned(),
+    };
+    check_address(&address)?;
+    Ok(ScannerVersion { version: probe(&address).await? })
+}
+
+/// Has all versions of all files scanned, including those from before scanning was enabled.
+pub(crate) async fn scan_again(caller: &Caller) -> Result<(), Failure> {
+    propose(caller, cluster_command::What::ScanAgain(true)).await
+}
+
+pub(crate) async fn release(caller: &Caller, id: &str) -> Result<(), Failure> {
+    let proof = caller.administer()?;
+    let unknown = || {
+        let why = format!("no blocked file has the id {id:?}; `skep scan status` lists them");
+        Failure::new(ErrorCode::NotFound, why)
+    };
+    let (datasource, content) = id.split_once('-').ok_or_else(unknown)?;
+    let datasource = DatasourceId(datasource.parse().ok().ok_or_else(unknown)?);
+    caller.view().datasource(datasource)?.ok_or_else(unknown)?;
+    let content = content.parse().ok().ok_or_else(unknown)?;
+    let what = Some(content_command::What::ReleaseContent(content));
+    let what = command::What::Content(ContentCommand { what });
+    match caller.service().propose(&proof, datasource.into(), what, caller.context()).await {
+        Err(failure) if failure.code == ErrorCode::NotFound => Err(unknown()),
+        proposed => proposed.map(drop),
+    }
+}
+
+pub(crate) async fn status(caller: &Caller) -> Result<ScanStatus, Failure> {
+    let _may_administer = caller.administer()?;
+    let view = caller.view();
+    let Some(settings) = view.scanner()? else { return Ok(ScanStatus::default()) };
+    let address = settings.address.clone();
+    let mut status = ScanStatus { enabled: settings.enabled, address, ..ScanStatus::default() };
+    let groups: Vec<_> = view.serving_datasources()?.iter().map(|it| DatasourceId(it.id)).collect();
+    let ask = |id| caller.service().query_as_cluster(id, query::What::Infected(true));
+    let answers = join_all(groups.clone().into_iter().map(ask)).await;
+    for (group, answer) in groups.into_iter().zip(answers) {
+        let name = view.whole_datasource(group)?.unwrap_or_default().name;
+        let Ok(Some(answer::What::Infected(page))) = answer.map(|answer| answer.what) else {
+            status.incomplete.push(name);
+            continue;
+        };
+        for found in page.contents {
+            status.findings.push(finding(view, group, &name, found)?);
+        }
+        let progress = page.progress.unwrap_or_default();
+        let is_walking = progress.round < settings.round || !progress.entry.is_empty();
+        if is_walking && settings.enabled && !settings.exempt.contains(&name) {
+            status.scanning_again.push(name.clone());
+        }
+        status.incomplete.extend(page.more.then_some(name));
+    }
+    for names in [&mut status.scanning_again, &mut status.incomplete] {
+        names.sort();
+        names.dedup();
+    }
+    status.findings.sort_by(|left, right| right.found_at.cmp(&left.found_at));
+    if settings.enabled {
+        match clamd::probe(&settings.address).await {
+            Ok(version) => status.version = version,
+            Err(fault) => status.error = fault.to_string(),
+        }
+    }
+    Ok(status)
+}
+
+fn finding(
+    view: &SystemView,
+    group: DatasourceId,
+    datasource: &str,
+    found: InfectedContent,
+) -> Result<ScanFinding, Failure> {
+    let verdict = found.verdict.unwrap_or_default();
+    Ok(ScanFinding {
+        id: release_id(group, found.content),
+        name: verdict.reason,
+        datasource: datasource.to_owned(),
+        path: found.path,
+        author: view.user(record_id(&found.author))?.unwrap_or_default().login,
+        found_at: instant::show(verdict.stamp),
+    })
+}
+
+fn stored(view: &SystemView) -> Result<ScannerSettings, Failure> {
+    Ok(view.scanner()?.cloned().unwrap_or_else(|| ScannerSettings {
+        exempt: vec![buckets::DATASOURCE.to_owned()],
+        bytes_max: limits::BYTES_MAX_DEFAULT,
+        ..ScannerSettings::default()
+    }))
+}
+
+fn shown(settings: ScannerSettings) -> ScanSettings {
+    ScanSettings {
+        enabled: Some(settings.enabled),
+        address: Some(settings.address),
+        exempt_datasources: Some(settings.exempt),
+        max_bytes: Some(settings.bytes_max),
+        refuse_unscannable: Some(settings.refuses_unscannable),
+        force: None,
+    }
+}
+
+async fn propose(caller: &Caller, what: cluster_command::What) -> Result<(), Failure> {
+    let proof = caller.administer()?;
+    if caller.service().metadata().level() < Level::FOUR {
+        let why = "virus scanning needs level 4; finish the upgrade of the cluster first";
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    let what = command::What::Cluster(ClusterCommand { what: Some(what) });
+    let context = caller.context().continued();
+    caller.service().propose(&proof, GroupId::SYSTEM, what, &context).await.map(drop)
+}
+
+async fn probe(address: &str) -> Result<String, Failure> {
+    clamd::probe(address).await.map_err(|fault| {
+        let why = format!("the virus scanner at {address} does not work: {fault}");
+        Failure::new(ErrorCode::BadRequest, why)
+    })
+}
+
+fn check_address(address: &str) -> Result<(), Failure> {
+    let (host, port) = address.rsplit_once(':').unwrap_or_default();
+    let is_name = !host.is_empty()
+        && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte));
+    let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+    if (is_name || bracketed.is_some_and(|host| host.parse::<Ipv6Addr>().is_ok()))
+        && port.parse::<u16>().is_ok_and(|port| port > 0)
+        && address.len() <= limits::ADDRESS_BYTES_MAX
+    {
+        return Ok(());
+    }
+    let why = "Address: name the scanner as HOST:PORT, such as 127.0.0.1:3310";
+    Err(Failure::new(ErrorCode::BadRequest, why))
+}

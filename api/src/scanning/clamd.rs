@@ -1,0 +1,160 @@
+//! The client for ClamAV's daemon. Each command has a connection of its own.
+//!
+//! Source: the manual page clamd(8).
+
+use std::io;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use futures_util::{TryStreamExt, stream};
+use skep_metadata::wire::meta::v1::{Verdict, VerdictKind};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+use super::limits;
+use crate::ports::{BodyError, ByteStream};
+
+/// The reason why a scan has no verdict.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ScanFault {
+    #[error("it does not answer")]
+    Silent,
+    #[error("it did not finish a scan within {0:?}")]
+    Slow(Duration),
+    #[error("the connection failed: {0}")]
+    Connection(#[from] io::Error),
+    #[error("its answer is not understood: {0:?}")]
+    Unexpected(String),
+    /// The content cannot be read, which is not the scanner's fault.
+    #[error(transparent)]
+    Unreadable(#[from] BodyError),
+}
+
+/// Has the scanner judge a harmless text, and returns its version.
+pub(super) async fn probe(address: &str) -> Result<String, ScanFault> {
+    ping(address).await?;
+    let text = Box::pin(stream::iter([Ok(Bytes::from_static(b"This is a test of the scanner."))]));
+    let verdict = scan(address, text, limits::scan_time(0) / 3).await?;
+    if verdict.kind() != VerdictKind::Clean {
+        return Err(ScanFault::Unexpected(verdict.reason));
+    }
+    ask(address, b"zVERSION\0").await
+}
+
+/// Scans bytes. A scan may take long, but `clamd` answers pings meanwhile unless it hangs.
+pub(super) async fn scan(
+    address: &str,
+    bytes: ByteStream,
+    time: Duration,
+) -> Result<Verdict, ScanFault> {
+    let hang = async {
+        loop {
+            sleep(limits::PING_INTERVAL).await;
+            if matches!(ping(address).await, Err(ScanFault::Silent)) {
+                return ScanFault::Silent;
+            }
+        }
+    };
+    tokio::select! {
+        ended = timeout(time, send(address, bytes)) => ended.unwrap_or(Err(ScanFault::Slow(time))),
+        fault = hang => Err(fault),
+    }
+}
+
+async fn send(address: &str, mut bytes: ByteStream) -> Result<Verdict, ScanFault> {
+    let mut socket = connect(address, b"zINSTREAM\0").await?;
+    let mut written = Ok(());
+    while written.is_ok()
+        && let Some(piece) = bytes.try_next().await?
+    {
+        // A piece without bytes would end the stream.
+        if !piece.is_empty() {
+            written = write_piece(&mut socket, &piece).await;
+        }
+    }
+    if written.is_ok() {
+        written = write_piece(&mut socket, &[]).await;
+    }
+    // Above its `StreamMaxLength`, the scanner answers and closes while the client still writes.
+    let answer = read_answer(socket).await?;
+    let verdict = verdict_of(&answer).ok_or(ScanFault::Unexpected(answer))?;
+    if verdict.kind() == VerdictKind::Clean {
+        written?;
+    }
+    Ok(verdict)
+}
+
+async fn write_piece(socket: &mut TcpStream, piece: &[u8]) -> io::Result<()> {
+    let length = u32::try_from(piece.len()).map_err(io::Error::other)?.to_be_bytes();
+    socket.write_all_buf(&mut Buf::chain(length.as_slice(), piece)).await
+}
+
+async fn ping(address: &str) -> Result<(), ScanFault> {
+    let answer = ask(address, b"zPING\0").await?;
+    if answer == "PONG" { Ok(()) } else { Err(ScanFault::Unexpected(answer)) }
+}
+
+async fn ask(address: &str, command: &[u8]) -> Result<String, ScanFault> {
+    let exchange = async { read_answer(connect(address, command).await?).await };
+    timeout(limits::ANSWER_WAIT, exchange).await.unwrap_or(Err(ScanFault::Silent))
+}
+
+async fn connect(address: &str, command: &[u8]) -> Result<TcpStream, ScanFault> {
+    let connecting = timeout(limits::ANSWER_WAIT, TcpStream::connect(address));
+    let mut socket = connecting.await.map_err(|_elapsed| ScanFault::Silent)??;
+    socket.set_nodelay(true)?;
+    socket.write_all(command).await?;
+    Ok(socket)
+}
+
+/// Reads up to the NUL that ends an answer. The result has only printable ASCII.
+async fn read_answer(socket: TcpStream) -> Result<String, ScanFault> {
+    let mut line = Vec::new();
+    let mut reader = BufReader::new(socket.take(limits::ANSWER_BYTES_MAX as u64));
+    reader.read_until(0, &mut line).await?;
+    let is_whole = line.pop_if(|last| *last == 0).is_some();
+    let printable = |byte: u8| if matches!(byte, b' '..=b'~') { char::from(byte) } else { '?' };
+    let text = line.into_iter().map(printable).collect();
+    if is_whole { Ok(text) } else { Err(ScanFault::Unexpected(text)) }
+}
+
+fn verdict_of(answer: &str) -> Option<Verdict> {
+    let found = answer.strip_prefix("stream: ").and_then(|rest| rest.strip_suffix(" FOUND"));
+    let (kind, reason) = match found {
+        Some(name) if name.starts_with("Heuristics.Limits.Exceeded") => {
+            (VerdictKind::Unscannable, name)
+        }
+        Some(name) => (VerdictKind::Infected, name),
+        None if answer == "stream: OK" => (VerdictKind::Clean, ""),
+        None if answer.starts_with("INSTREAM size limit exceeded") => {
+            (VerdictKind::Unscannable, "it is longer than the scanner's StreamMaxLength")
+        }
+        None => return None,
+    };
+    Some(Verdict { kind: kind.into(), reason: reason.to_owned(), ..Verdict::default() })
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::{VerdictKind, verdict_of};
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..Default::default() })]
+
+        #[test]
+        fn only_the_exact_answer_is_clean(answer in "(stream: |OK| FOUND| ERROR|x){0,4}") {
+            let is_clean = verdict_of(&answer).is_some_and(|it| it.kind() == VerdictKind::Clean);
+            prop_assert_eq!(is_clean, answer == "stream: OK");
+        }
+
+        #[test]
+        fn a_finding_keeps_its_name(name in "(OK|stream: | FOUND|[a-z.]){1,6}") {
+            let verdict = verdict_of(&format!("stream: {name} FOUND")).unwrap();
+            prop_assert_eq!((verdict.kind(), verdict.reason), (VerdictKind::Infected, name));
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! The limits of virus scanning.
+
+use std::time::Duration;
+
+/// The largest content that is scanned by default. Debian's `clamd` has the same limit.
+pub(super) const BYTES_MAX_DEFAULT: u64 = 25 << 20;
+/// The highest value of that setting. `clamd` cannot scan a larger file.
+pub(super) const BYTES_MAX_HIGHEST: u64 = (2 << 30) - 1;
+pub(super) const ADDRESS_BYTES_MAX: usize = 260;
+/// The maximum length of the scanner's answer. The name of a finding is part of it.
+pub(super) const ANSWER_BYTES_MAX: usize = 250;
+
+/// The time in which the scanner must accept a connection, or answer a question that needs no scan.
+pub(super) const ANSWER_WAIT: Duration = Duration::from_secs(3);
+/// The pause between such questions during a scan.
+pub(super) const PING_INTERVAL: Duration = Duration::from_secs(2);
+/// The pause between a node's tests of the scanner.
+pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(3);
+/// The time for which a node sends nothing to a silent scanner, unless a test succeeds.
+pub(super) const SILENCE_KEPT: Duration = Duration::from_secs(10);
+/// The time for which a reader waits for the scans of others.
+pub(super) const TURN_WAIT: Duration = Duration::from_secs(20);
+pub(super) const RETRY_AFTER: Duration = Duration::from_secs(10);
+
+/// The pause of the background scan once it has caught up.
+pub(super) const WORKER_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of contents that a node scans at once in the background.
+pub(super) const WORKER_SCANS_MAX: usize = 4;
+
+/// Returns the time in which a content of this size must be read and scanned.
+pub(super) fn scan_time(size_bytes: u64) -> Duration {
+    Duration::from_secs((30 + 4 * (size_bytes >> 20)).min(540))
+}

@@ -1,0 +1,140 @@
+//! The background scan of the datasources that this node leads, and the watch on the scanner.
+//!
+//! Its progress is stored in each group, so a new leader continues. Safety does not depend on it:
+//! a content that it misses is scanned for its first reader.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt, stream};
+use skep_metadata::wire::meta::v1::{
+    NewVerdict, PutVerdicts, ScanTarget, ScannerSettings, answer, query,
+};
+use skep_placement::ids::DatasourceId;
+use tokio::time::sleep;
+
+use super::{clamd, limits, not_scanned, note_fault, scan, store};
+use crate::error_code::Failure;
+use crate::service::activity::worker::led_datasources;
+use crate::service::content::verdict::scanner_of;
+use crate::service::{Service, required};
+
+/// Runs until the future is dropped.
+pub(super) async fn run(service: &Service) {
+    let ((), ()) = tokio::join!(watch_scanner(service), follow_groups(service));
+}
+
+async fn watch_scanner(service: &Service) {
+    loop {
+        match enabled_scanner(service) {
+            Some(ScannerSettings { address, .. }) => {
+                note_fault(service, &address, clamd::probe(&address).await.err().as_ref());
+            }
+            None => note_fault(service, "", None),
+        }
+        sleep(limits::PROBE_INTERVAL).await;
+    }
+}
+
+fn enabled_scanner(service: &Service) -> Option<ScannerSettings> {
+    service.metadata().system_stale().scanner().ok()?.filter(|it| it.enabled).cloned()
+}
+
+async fn follow_groups(service: &Service) {
+    // A group is asked again only after it has applied another entry, or in another round.
+    let mut settled_at = BTreeMap::new();
+    let mut is_behind = false;
+    loop {
+        if !std::mem::take(&mut is_behind) {
+            sleep(limits::WORKER_INTERVAL).await;
+        }
+        let Some(settings) = enabled_scanner(service) else { continue };
+        for datasource in led_datasources(service).await {
+            let applied = service.metadata().watch_applied(datasource.into());
+            let state = (applied.map(|index| *index.borrow()), settings.round);
+            if settled_at.get(&datasource) == Some(&state) {
+                continue;
+            }
+            match Box::pin(advance(service, &settings, datasource)).await {
+                Ok(Step::Behind) => is_behind = true,
+                Ok(Step::Settled) => {
+                    settled_at.insert(datasource, state);
+                }
+                Ok(Step::Idle) => {}
+                Err(failure) => tracing::debug!(%failure, "contents will be scanned later"),
+            }
+        }
+    }
+}
+
+enum Step {
+    /// More is waiting.
+    Behind,
+    /// Nothing is urgent.
+    Idle,
+    /// Nothing was left to examine.
+    Settled,
+}
+
+/// Scans the next contents of a group, and stores their verdicts together with the progress.
+async fn advance(
+    service: &Service,
+    settings: &ScannerSettings,
+    datasource: DatasourceId,
+) -> Result<Step, Failure> {
+    if scanner_of(&service.metadata().system_stale(), datasource)?.is_none() {
+        return Ok(Step::Idle);
+    }
+    let question = query::What::DueScans(settings.clone());
+    let due = match service.query_as_cluster(datasource, question).await?.what {
+        Some(answer::What::DueScans(due)) => due,
+        _ => return required(None, "contents to scan"),
+    };
+    let Some(progress) = due.progress else { return Ok(Step::Settled) };
+    let step = if due.more { Step::Behind } else { Step::Idle };
+    let mut batch = ScanBatch { verdicts: Vec::new(), waiting: due.targets };
+    batch.scan_waiting(service, settings, datasource).await;
+    if !batch.waiting.is_empty() {
+        let fault = clamd::probe(&settings.address).await.err();
+        note_fault(service, &settings.address, fault.as_ref());
+        if fault.is_some() {
+            return Err(not_scanned());
+        }
+        // A content that fails again is at fault itself, and must not hold up the others.
+        batch.scan_waiting(service, settings, datasource).await;
+    }
+    let put = PutVerdicts { verdicts: batch.verdicts, progress: Some(progress) };
+    store(service, datasource, put).await.map(|()| step)
+}
+
+struct ScanBatch {
+    verdicts: Vec<NewVerdict>,
+    waiting: Vec<ScanTarget>,
+}
+
+impl ScanBatch {
+    /// Scans the waiting contents. Those that get no verdict keep waiting.
+    async fn scan_waiting(
+        &mut self,
+        service: &Service,
+        settings: &ScannerSettings,
+        datasource: DatasourceId,
+    ) {
+        let mut scans = stream::iter(std::mem::take(&mut self.waiting))
+            .map(|target| async move {
+                let scanned = scan(service, settings, datasource, &target).await;
+                (target, scanned)
+            })
+            .buffer_unordered(limits::WORKER_SCANS_MAX);
+        while let Some((target, scanned)) = scans.next().await {
+            match scanned {
+                Ok(verdict) => {
+                    self.verdicts.push(NewVerdict { target: Some(target), verdict: Some(verdict) });
+                }
+                Err(failure) => {
+                    tracing::debug!(%failure, content = target.content, "a scan has failed");
+                    self.waiting.push(target);
+                }
+            }
+        }
+    }
+}

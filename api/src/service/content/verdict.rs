@@ -1,0 +1,144 @@
+//! Keeps the contents that the virus scanner has not passed from their readers.
+//!
+//! Invariants:
+//! - Nothing of an infected content is handed out until it is released, even if scanning is off.
+//! - An outdated verdict holds until a scan has replaced it.
+
+use std::time::Duration;
+
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
+    ContentAnswer, ContentQuery, Entry, EntryPath, ScanTarget, ScannerSettings, Verdict,
+    VerdictKind, VersionRecord, answer, query,
+};
+use skep_placement::ids::DatasourceId;
+use tokio::time::{Instant, timeout_at};
+
+use super::OpenFile;
+use crate::error_code::{ErrorCode, Failure, ScanRefusal};
+use crate::ports::scanning::ContentScanner;
+use crate::service::Service;
+
+/// The time for which a search waits for the verdicts that its excerpts need.
+pub(crate) const EXCERPTS_WAIT: Duration = Duration::from_secs(2);
+pub(crate) const EXCERPTS_AT_ONCE: usize = 16;
+
+/// Public: an open file holds the proof with which it was opened.
+impl OpenFile {
+    /// Fails unless the virus scanner lets the caller have the content, or anything made from it.
+    pub(crate) async fn check_verdict(&self) -> Result<(), Failure> {
+        let view = self.service.metadata().system_stale();
+        if self.first.verdict.is_none() && view.scanner()?.is_none() {
+            return Ok(());
+        }
+        let file = JudgedFile {
+            datasource: self.place().datasource(),
+            entry: &self.entry,
+            version: &self.version,
+            verdict: self.first.verdict.as_deref(),
+        };
+        let checked = Box::pin(file.check(&self.service, view)).await;
+        checked.map_err(|failure| failure.at(&self.entry.name))
+    }
+}
+
+/// Returns true if a search may show some text of a file.
+///
+/// Public: the search has checked the caller's rights on the file.
+pub(crate) async fn allows_excerpt(
+    service: &Service,
+    datasource: DatasourceId,
+    entry: &Entry,
+    deadline: Instant,
+) -> bool {
+    let view = service.metadata().system_stale();
+    if matches!(view.scanner(), Ok(None)) {
+        return true;
+    }
+    let check = async {
+        let question = query::What::Content(ContentQuery {
+            path: Some(EntryPath::new(entry.entry.clone(), Vec::new())),
+            version: entry.version.clone(),
+            chunks_max: 1,
+            was_listed: true,
+            ..ContentQuery::default()
+        });
+        let found = service.query_as_cluster(datasource, question).await.ok()?.what?;
+        let answer::What::Content(ContentAnswer { version, verdict, .. }) = found else {
+            return None;
+        };
+        let version = version?;
+        let file = JudgedFile { datasource, entry, version: &version, verdict: verdict.as_deref() };
+        file.check(service, view).await.ok()
+    };
+    matches!(timeout_at(deadline, Box::pin(check)).await, Ok(Some(())))
+}
+
+/// Returns the settings if the contents of a datasource are scanned.
+///
+/// Public: it reads only settings.
+pub(crate) fn scanner_of(
+    view: &SystemView,
+    datasource: DatasourceId,
+) -> Result<Option<&ScannerSettings>, Failure> {
+    let Some(settings) = view.scanner()?.filter(|it| it.enabled) else { return Ok(None) };
+    let whole = view.shared_datasource(view.whole_of(datasource)?)?;
+    let is_exempt = whole.is_some_and(|record| settings.exempt.contains(&record.name));
+    Ok((!is_exempt).then_some(settings))
+}
+
+/// Returns the id by which an administrator releases a content.
+///
+/// Public: it is a pure function.
+pub(crate) fn release_id(datasource: DatasourceId, content: u64) -> String {
+    format!("{}-{content}", datasource.0)
+}
+
+struct JudgedFile<'a> {
+    datasource: DatasourceId,
+    entry: &'a Entry,
+    version: &'a VersionRecord,
+    verdict: Option<&'a Verdict>,
+}
+
+impl JudgedFile<'_> {
+    async fn check(&self, service: &Service, view: SystemView) -> Result<(), Failure> {
+        let settings = scanner_of(&view, self.datasource)?;
+        let Some(settings) = settings.filter(|it| it.wants_scan(self.version.size, self.verdict))
+        else {
+            return self.verdict.map_or(Ok(()), |verdict| self.admit(verdict, settings));
+        };
+        // A scan can take long, and a view keeps a snapshot of the database.
+        let settings = settings.clone();
+        drop(view);
+        let target = ScanTarget {
+            content: self.version.content,
+            size: self.version.size,
+            entry: self.entry.entry.clone(),
+            author: self.version.author.clone().unwrap_or_default().user,
+        };
+        match service.judge(&settings, self.datasource, target).await {
+            Ok(verdict) => self.admit(&verdict, Some(&settings)),
+            Err(failure) => self.admit(self.verdict.ok_or(failure)?, Some(&settings)),
+        }
+    }
+
+    fn admit(&self, verdict: &Verdict, settings: Option<&ScannerSettings>) -> Result<(), Failure> {
+        let reason = &verdict.reason;
+        let cause = match verdict.kind() {
+            VerdictKind::Clean | VerdictKind::Released => return Ok(()),
+            VerdictKind::Infected | VerdictKind::Unspecified => {
+                format!("this file is blocked, because the virus scanner has found {reason} in it")
+            }
+            VerdictKind::Unscannable | VerdictKind::TooLarge => {
+                if !settings.is_some_and(|settings| settings.refuses_unscannable) {
+                    return Ok(());
+                }
+                format!("this file is blocked, because it cannot be scanned for viruses ({reason})")
+            }
+        };
+        let id = release_id(self.datasource, self.version.content);
+        let why = format!("{cause}; an administrator can release it by the id {id}");
+        Err(Failure { scan: Some(ScanRefusal::Blocked), ..Failure::new(ErrorCode::Forbidden, why) })
+    }
+}
