@@ -8,6 +8,7 @@ mod audience;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use memchr::memmem::Finder;
 use skep_metadata::state::people::RoleHolder;
 use skep_metadata::state::resource_policy::Subjects;
 use skep_metadata::system_view::SystemView;
@@ -23,9 +24,14 @@ use crate::service::Service;
 pub(in crate::service) struct DirectoryCache(Mutex<Option<Arc<Directory>>>);
 
 /// All contacts at one revision, in the order of their positions.
+#[derive(Default)]
 pub(crate) struct Directory {
     revision: u64,
     entries: Vec<DirectoryEntry>,
+    /// The searchable texts of all entries, one after another.
+    text: String,
+    /// The offset of each entry in `text`.
+    starts: Vec<usize>,
     /// The indexes of the entries that each audience might see, in ascending order.
     by_audience: BTreeMap<Audience, Vec<usize>>,
 }
@@ -70,7 +76,7 @@ impl Directory {
         viewer: &Subjects,
     ) -> impl Iterator<Item = &'a DirectoryEntry> {
         let first = self.entries.partition_point(|entry| entry.position.as_str() <= after);
-        let everybody = if viewer.circles().is_empty() { &self.entries[first..] } else { &[] };
+        let everybody = viewer.circles().is_empty().then(|| self.candidates(search, first));
         let mut near = Vec::new();
         for audience in Audience::all_with(viewer).filter(|_| !viewer.circles().is_empty()) {
             let indexes = self.by_audience.get(&audience).into_iter().flatten().copied();
@@ -79,7 +85,31 @@ impl Directory {
         near.sort_unstable();
         near.dedup();
         let near = near.into_iter().map(|index| &self.entries[index]);
-        everybody.iter().chain(near).filter(move |entry| search.matches(entry))
+        everybody.into_iter().flatten().chain(near).filter(move |entry| search.matches(entry))
+    }
+
+    /// Returns the entries from `first` on that have the longest term. One pass over adjacent texts
+    /// is many times quicker than a look at each entry.
+    fn candidates<'a>(
+        &'a self,
+        search: &'a NameSearch,
+        first: usize,
+    ) -> impl Iterator<Item = &'a DirectoryEntry> {
+        let term = search.terms.iter().max_by_key(|term| term.len());
+        let finder = Finder::new(term.map_or("", String::as_str));
+        let mut next = first;
+        std::iter::from_fn(move || {
+            let from = *self.starts.get(next)?;
+            let found = from + finder.find(&self.text.as_bytes()[from..])?;
+            next = self.starts.partition_point(|start| *start <= found);
+            self.entries.get(next - 1)
+        })
+    }
+
+    fn push(&mut self, entry: DirectoryEntry) {
+        self.starts.push(self.text.len());
+        self.text.extend([entry.names.as_str(), entry.address_words.as_str()]);
+        self.entries.push(entry);
     }
 
     /// Returns the users who have this address, whether or not they have confirmed it.
@@ -131,12 +161,12 @@ fn build(view: &SystemView, revision: u64) -> Result<Directory, Failure> {
         found.push((entry_of(&holder), members.audiences_of(&holder)));
     }
     found.sort_unstable_by(|(left, _), (right, _)| left.position.cmp(&right.position));
-    let mut directory = Directory { revision, entries: Vec::new(), by_audience: BTreeMap::new() };
+    let mut directory = Directory { revision, ..Directory::default() };
     for (entry, audiences) in found {
         for audience in audiences {
             directory.by_audience.entry(audience).or_default().push(directory.entries.len());
         }
-        directory.entries.push(entry);
+        directory.push(entry);
     }
     Ok(directory)
 }
@@ -209,6 +239,23 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn the_candidates_include_every_match_once(
+            names in prop::collection::vec("[abü ]{0,4}", 0..8),
+            text in "[abu ]{0,4}",
+            first in 0..9_usize,
+        ) {
+            let mut directory = Directory::default();
+            for name in &names {
+                directory.push(person(name));
+            }
+            let search = NameSearch::new(&text);
+            let matching = |entry| search.matches(entry).then_some(std::ptr::from_ref(entry));
+            let found: Vec<_> = directory.candidates(&search, first).filter_map(matching).collect();
+            let all: Vec<_> = directory.entries.iter().skip(first).filter_map(matching).collect();
+            prop_assert_eq!(found, all);
+        }
+
         #[test]
         fn a_name_finds_its_person_in_any_order(
             words in prop::collection::vec("[a-zA-ZäÖßéłσ山田.&'-]{1,6}", 1..4),
