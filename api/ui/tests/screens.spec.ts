@@ -38,6 +38,7 @@ const SCREENS: Record<string, string[]> = {
   '/admin/jobs': [],
   '/admin/backups': [],
   '/admin/services': [],
+  '/admin/scanning': [],
   '/admin/settings': [],
 };
 

@@ -17,6 +17,7 @@
   import ClusterSettings from './operations/ClusterSettings.svelte';
   import Jobs from './operations/Jobs.svelte';
   import Services from './operations/Services.svelte';
+  import VirusScanning from './operations/VirusScanning.svelte';
   import HelpDesk from './people/HelpDesk.svelte';
   import People from './people/People.svelte';
   import Roles from './people/Roles.svelte';
@@ -54,6 +55,7 @@
       { id: 'jobs', label: t`Jobs`, icon: 'jobs', View: Jobs },
       { id: 'backups', label: t`Backups`, icon: 'archive', View: Backups },
       { id: 'services', label: t`Services`, icon: 'activity', View: Services },
+      { id: 'scanning', label: t`Virus scanning`, icon: 'shield', View: VirusScanning },
       { id: 'settings', label: t`Settings`, icon: 'settings', View: ClusterSettings },
     ],
   };

@@ -23,7 +23,8 @@ export const visitorOf = (link?: string) =>
 
 /** The server sends this in place of a person from whom the caller is kept apart. */
 const SOMEBODY = 'Somebody';
-export const translatedName = (name: string) => (name === SOMEBODY ? t`Somebody` : name);
+export const translatedName = (name: string) =>
+  name === SOMEBODY ? t`Somebody` : name === 'The virus scanner' ? t`The virus scanner` : name;
 
 /** Returns the login until the name has arrived, and also if the person is hidden or deleted. */
 export function displayNameOf(login: string) {

@@ -1,0 +1,147 @@
+<script lang="ts">
+  import { get, post } from '../../core/api';
+  import { liveResource } from '../../core/changes.svelte';
+  import { formatList, formatWhen } from '../../core/format';
+  import { openDialog, report, toast } from '../../core/overlays.svelte';
+  import type { Schema } from '../../core/schema';
+  import { t } from '../../language/language';
+  import AmountField from '../../ui/AmountField.svelte';
+  import Checkbox from '../../ui/Checkbox.svelte';
+  import Checkboxes from '../../ui/Checkboxes.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import Screen from '../../ui/Screen.svelte';
+  import Table from '../../ui/Table.svelte';
+  import TextField from '../../ui/TextField.svelte';
+  import { skep } from '../calls';
+  import ChangeDialog from '../ChangeDialog.svelte';
+  import { useCluster } from '../cluster/cluster';
+  import { asking } from '../menu';
+  import State from '../State.svelte';
+  import SettingsForm from './SettingsForm.svelte';
+
+  const PATH = '/a/skep/scan';
+  const cluster = useCluster();
+  const scanning = liveResource((signal) =>
+    get<Schema<'ScanStatus'>>(`${PATH}/status`, { signal }),
+  );
+
+  /** The datasource of the buckets is exempt even before it exists. */
+  function datasourceOptions() {
+    const names = cluster.value?.status.datasources.map(({ name }) => name) ?? [];
+    return Object.fromEntries([...names, 'buckets'].map((name) => [name, name]));
+  }
+
+  const testConnection = (Address: string) =>
+    report(t`The scanner doesn’t work`, async () => {
+      const { Version } = await post<Schema<'ScannerVersion'>>(`${PATH}/test`, { Address });
+      toast(t`The scanner works: ${Version}`);
+    });
+
+  const scanAgain = () =>
+    openDialog(ChangeDialog, {
+      title: t`Scan all files again`,
+      action: t`Start scanning`,
+      text: t`This reads every version of every file in the background, so it can take long.`,
+      calls: [['POST', `${PATH}/again`, {}]],
+      command: skep('scan', 'again'),
+    });
+
+  const menu = ({ Id, Path, Name }: Schema<'ScanFinding'>) => ({
+    name: Path || Id,
+    entries: [
+      asking({
+        label: t`Release`,
+        icon: 'check',
+        name: Path || Id,
+        text: t`The scanner has found ${Name} in it. Everybody with access can download this file and its copies again, and no later scan blocks it.`,
+        call: ['POST', `${PATH}/release/${Id}`, {}],
+        command: skep('scan', 'release', Id),
+      }),
+    ],
+  });
+</script>
+
+<Screen
+  title={t`Virus scanning`}
+  subtitle={t`An infected file stays listed, but nobody can open it until you release it.`}
+>
+  {#snippet actions()}
+    {#if scanning.value?.Enabled}
+      <button class="btn" onclick={scanAgain}>{t`Scan all files again`}</button>
+    {/if}
+  {/snippet}
+  <Loaded resource={scanning}>
+    {#snippet children(status: Schema<'ScanStatus'>)}
+      <p class="anywhere">
+        {#if !status.Enabled}<span class="soft">{t`Scanning is off.`}</span>
+        {:else if status.Error}
+          <State tone="bad" text={t`Unscanned files can’t be opened: ${status.Error}`} />
+        {:else}<State tone="good" text={t`The scanner works: ${status.Version}`} />{/if}
+      </p>
+      {#if status.ScanningAgain.length}
+        <p>{t`All files are being scanned again in ${formatList(status.ScanningAgain)}.`}</p>
+      {/if}
+      {#if status.Incomplete.length}
+        <p>{t`There may be more infected files in ${formatList(status.Incomplete)}.`}</p>
+      {/if}
+      <Table
+        label={t`Infected files`}
+        columns={[t`File`, t`Finding`, t`Uploaded by`, t`Found`]}
+        rows={status.Findings}
+        empty={t`No infected file is known.`}
+        {menu}
+      >
+        {#snippet cells(finding: Schema<'ScanFinding'>)}
+          <td class="strong anywhere">
+            {finding.Path || t`A deleted file`}<span class="detail">{finding.Datasource}</span>
+          </td>
+          <td class="anywhere">{finding.Name}</td>
+          <td>{finding.Author || '–'}</td>
+          <td class="nobreak">{formatWhen(Date.parse(finding.FoundAt) / 1000)}</td>
+        {/snippet}
+      </Table>
+    {/snippet}
+  </Loaded>
+  <SettingsForm title={t`Scanner`} action={t`Save scanner settings`} path={PATH}>
+    {#snippet fields(settings: {
+      Enabled: boolean;
+      Address: string;
+      ExemptDatasources: string[];
+      MaxBytes: number;
+      RefuseUnscannable: boolean;
+    })}
+      <Checkbox label={t`Scan files for viruses`} bind:checked={settings.Enabled} />
+      <TextField
+        label={t`Address of clamd`}
+        hint={t`A host and a port that every node can reach, such as 127.0.0.1:3310.`}
+        bind:value={settings.Address}
+      />
+      <div>
+        <button
+          class="btn btn-s"
+          type="button"
+          disabled={!settings.Address}
+          onclick={() => testConnection(settings.Address)}
+        >
+          {t`Test the connection`}
+        </button>
+      </div>
+      <AmountField
+        label={t`Largest file to scan`}
+        unit="MB"
+        placeholder=""
+        bind:value={settings.MaxBytes}
+      />
+      <Checkbox
+        label={t`Block files that can’t be scanned`}
+        hint={t`Otherwise larger files pass, and so do those that reach a limit of the scanner.`}
+        bind:checked={settings.RefuseUnscannable}
+      />
+      <Checkboxes
+        label={t`Datasources that aren’t scanned`}
+        options={datasourceOptions()}
+        bind:value={settings.ExemptDatasources}
+      />
+    {/snippet}
+  </SettingsForm>
+</Screen>
