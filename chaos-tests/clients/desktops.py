@@ -391,4 +391,5 @@ def across_upgrade(program, folder, stage):
         desktop.write(f"{top}/work/{name}", b"edited" * (int(stage) + 1))
 
 
-main(converge, unsent_work, relatives, idle, across_upgrade)
+if __name__ == "__main__":
+    main(converge, unsent_work, relatives, idle, across_upgrade)

@@ -50,6 +50,7 @@ mod restore;
 mod resumable;
 mod routing;
 mod same_entry;
+mod scanning;
 mod search;
 mod security;
 mod server;

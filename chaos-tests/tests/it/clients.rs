@@ -56,6 +56,20 @@ async fn a_desktop_keeps_unsent_work_in_a_folder_and_its_heir() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn desktops_sync_the_rest_beside_infected_and_unscanned_files() {
+    if is_short_run("clients::desktops_sync_the_rest_beside_infected_and_unscanned_files") {
+        return;
+    }
+    for program in ["nextcloudcmd", "owncloudcmd"] {
+        let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+        let config = cluster.file.nodes[0].config.display();
+        let line =
+            format!("scanning.py beside_a_scanner {program} {} {config}", skep_binary().display());
+        scenario(&cluster, &line, &format!("command -v {program} && clamd --help")).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn applications_work_on_their_files() {
     if is_short_run("clients::applications_work_on_their_files") {
         return;

@@ -45,9 +45,14 @@ const SLAPD: DebianPackage = DebianPackage {
 };
 
 /// Optional packages, without which some tests are skipped.
-pub(crate) const TO_TEST: [DebianPackage; 12] = [
+pub(crate) const TO_TEST: [DebianPackage; 13] = [
     SLAPD,
     DebianPackage::client("unzip", || on_path("unzip").is_some()),
+    DebianPackage {
+        name: "libclamav-dev",
+        why: "brings the library of the virus scanner, without its services",
+        present: || on_path("clamd").or_else(|| on_path("clamav-config")).is_some(),
+    },
     DebianPackage {
         name: "qemu-user",
         why: "emulates older processors",

@@ -82,8 +82,9 @@ pub(super) fn unpack_servers() -> Result<(), Fault> {
         dpkg-deb -x "$1"_*.deb . && rm "$1"_*.deb && mv usr/*bin/* bin"#;
     let folder = servers_folder()?;
     // Debian 12 has promtool in the package of Prometheus.
-    for name in ["prometheus", "promtool", "nginx"] {
-        if !folder.join("bin").join(name).exists() {
+    let same_names = ["prometheus", "promtool", "nginx"].map(|name| (name, name));
+    for (name, program) in same_names.into_iter().chain([("clamav-daemon", "clamd")]) {
+        if !folder.join("bin").join(program).exists() {
             let status = Command::new("sh").args(["-c", SCRIPT]).arg(&folder).arg(name).status();
             if !status.is_ok_and(|status| status.success()) {
                 output::warning(&format!("{name} could not be fetched: its test may be skipped"));

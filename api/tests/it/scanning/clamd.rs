@@ -1,0 +1,84 @@
+//! Runs a real `clamd`, from the Debian package `clamav-daemon`, with signatures of our own.
+
+use std::net::TcpListener;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::sign_in::smtp::report_skipped;
+
+/// A harmless text that the scanner takes for a virus, and its name for that.
+pub(super) const MARKER: &str = "skepmarkerforthescanner";
+pub(super) const FINDING: &str = "Skep.Test.Marker.UNOFFICIAL";
+/// The scanner's `MaxFileSize`. Its `StreamMaxLength` is twice that.
+pub(super) const FILE_BYTES_MAX: usize = 256 << 10;
+
+pub(super) struct Clamd {
+    pub(super) address: String,
+    process: Child,
+    _folder: TempDir,
+}
+
+impl Drop for Clamd {
+    fn drop(&mut self) {
+        let _ended = self.process.kill().and_then(|()| self.process.wait());
+    }
+}
+
+impl Clamd {
+    /// Starts a scanner that finds this text. If the program is missing, reports the test as
+    /// skipped and returns `None`.
+    pub(super) async fn finding(marker: &str) -> Option<Self> {
+        let path = std::env::var("SKEP_TOOLS_PATH").unwrap_or_default() + ":/usr/sbin";
+        let program = || {
+            let mut command = Command::new("clamd");
+            command.env("PATH", &path).stdout(Stdio::null()).stderr(Stdio::null());
+            command
+        };
+        if !program().arg("--help").status().is_ok_and(|status| status.success()) {
+            report_skipped("scanning: clamd is not installed");
+            return None;
+        }
+        // Another test may take the free port first, so this tries several.
+        for _port in 0..5 {
+            let folder = TempDir::new().expect("a folder");
+            let free = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr());
+            let free = free.expect("a port");
+            let hex = hex_simd::encode_to_string(marker, hex_simd::AsciiCase::Lower);
+            let signature = format!("Skep.Test.Marker:0:*:{hex}\n");
+            std::fs::write(folder.path().join("own.ndb"), signature).expect("it is written");
+            let file = folder.path().join("clamd.conf");
+            let settings = format!(
+                "Foreground yes\nDatabaseDirectory {}\nTCPAddr 127.0.0.1\nTCPSocket {}\n\
+                 MaxFileSize {FILE_BYTES_MAX}\nStreamMaxLength {}\nAlertExceedsMax yes\n",
+                folder.path().display(),
+                free.port(),
+                2 * FILE_BYTES_MAX
+            );
+            std::fs::write(&file, settings).expect("it is written");
+            let process = program().arg("-c").arg(file).spawn().expect("clamd starts");
+            let mut clamd = Self { address: free.to_string(), process, _folder: folder };
+            if clamd.answers().await {
+                return Some(clamd);
+            }
+        }
+        panic!("clamd does not answer");
+    }
+
+    async fn answers(&mut self) -> bool {
+        for _attempt in 0..3_000 {
+            if self.process.try_wait().expect("the process is known").is_some() {
+                break;
+            }
+            if let Ok(mut socket) = TcpStream::connect(&self.address).await {
+                let asked = socket.write_all(b"zPING\0").await;
+                return asked.is_ok() && socket.read_u8().await.is_ok_and(|first| first == b'P');
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        false
+    }
+}
