@@ -45,6 +45,7 @@ mod through_shares;
 mod undeleting;
 mod undoing;
 mod uploads;
+mod webhooks;
 
 /// The id of the workspace `common-files`.
 pub(crate) const COMMON: &str = "04040404-0404-0404-0404-040404040404";

@@ -68,6 +68,13 @@ impl Node {
         RunningWorker { stop, task }
     }
 
+    /// Starts the delivery of webhooks.
+    pub(crate) fn start_webhooks(&self) -> RunningWorker {
+        let stop = CancellationToken::new();
+        let task = tokio::spawn(self.app.clone().run_webhooks(stop.clone()));
+        RunningWorker { stop, task }
+    }
+
     /// Writes a file.
     pub(crate) async fn write(&self, path: &str, text: &str) {
         let put = self.dav("PUT", &format!("/dav/{path}"), &[], text.to_owned()).await;

@@ -56,4 +56,5 @@ mod tree;
 mod upgrade;
 mod voters;
 mod webdav;
+mod webhooks;
 mod working_day;

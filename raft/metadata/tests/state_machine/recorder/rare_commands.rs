@@ -55,6 +55,27 @@ fn a_datasource_is_spread_and_its_spaces_are_placed() {
 }
 
 #[test]
+fn a_late_report_does_not_bring_back_a_deleted_webhook() {
+    use meta::webhook_command::What;
+    let mut group = at_newest_level(made());
+    let run = |group: &mut Group, what| {
+        let command = meta::WebhookCommand { webhook: id(1), what: Some(what) };
+        cluster(group, cluster_command::What::Webhook(command)).is_ok()
+    };
+    let progress = meta::WebhookProgress { position: "1.2.3".to_owned(), ..Default::default() };
+    let start = Some(meta::WebhookProgress::default());
+    let new = meta::WebhookRecord { user: id(ANA), progress: start, ..Default::default() };
+    assert!(run(&mut group, What::Create(new.clone())));
+    assert!(run(&mut group, What::Report(progress.clone())));
+    assert!(run(&mut group, What::Retry(true)));
+    assert!(!run(&mut group, What::Create(new)));
+    assert_eq!(group.view().webhooks().unwrap()[0].progress.as_ref(), Some(&progress));
+    assert!(run(&mut group, What::Delete(true)));
+    assert!(!run(&mut group, What::Report(progress)));
+    assert!(group.view().webhooks().unwrap().is_empty());
+}
+
+#[test]
 fn a_sync_folder_is_switched_once() {
     let mut group = at_newest_level(made());
     add_user(&mut group, ANA, "ana");
