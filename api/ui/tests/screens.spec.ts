@@ -37,6 +37,7 @@ const SCREENS: Record<string, string[]> = {
   '/admin/audit': ['Export'],
   '/admin/jobs': [],
   '/admin/backups': [],
+  '/admin/webhooks': ['New webhook'],
   '/admin/services': [],
   '/admin/scanning': [],
   '/admin/settings': [],

@@ -27,6 +27,7 @@
   import Connectors from './sign-in/Connectors.svelte';
   import Datasources from './storage/Datasources.svelte';
   import Versioning from './storage/Versioning.svelte';
+  import Webhooks from './webhooks/Webhooks.svelte';
   import './admin.css';
 
   const AUDITED = [
@@ -54,6 +55,7 @@
     [t`Operations`]: [
       { id: 'jobs', label: t`Jobs`, icon: 'jobs', View: Jobs },
       { id: 'backups', label: t`Backups`, icon: 'archive', View: Backups },
+      { id: 'webhooks', label: t`Webhooks`, icon: 'send', View: Webhooks },
       { id: 'services', label: t`Services`, icon: 'activity', View: Services },
       { id: 'scanning', label: t`Virus scanning`, icon: 'shield', View: VirusScanning },
       { id: 'settings', label: t`Settings`, icon: 'settings', View: ClusterSettings },
