@@ -65,6 +65,11 @@ pub(crate) struct LaterOptions {
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
     #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "backup"])]
     pub(crate) versioning: bool,
+    /// Compare a cluster that has ten webhooks with one that has none
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "large", "sockets", "encryption", "versioning"])]
+    #[arg(conflicts_with = "backup")]
+    pub(crate) webhooks: bool,
     /// Measure backups to MinIO, whose program is in this folder, and restores from it
     #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
     #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]

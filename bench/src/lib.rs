@@ -43,6 +43,7 @@ mod study;
 pub mod svg;
 pub mod table;
 mod versioning;
+mod webhooks;
 pub mod work_folder;
 pub mod workload;
 

@@ -7,7 +7,9 @@ use super::{list, supervised};
 use crate::cli::{LaterOptions, RunOptions};
 use crate::fault::Fault;
 use crate::study::Study;
-use crate::{ageing, backup, counts, delay, encryption, large, rivals, scale, sockets, versioning};
+use crate::{
+    ageing, backup, counts, delay, encryption, large, rivals, scale, sockets, versioning, webhooks,
+};
 
 /// Runs the study that the options ask for, or else the usual rows.
 pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode, Fault> {
@@ -34,6 +36,10 @@ pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode
         return conduct(options, versioning::row_names(), async |rows| {
             versioning::study(options, rows).await
         });
+    }
+    if later.webhooks {
+        let options = &with_few_rows(options, &webhooks::row_names());
+        return conduct(options, webhooks::row_names(), async |_| webhooks::study(options).await);
     }
     if later.ageing {
         let options = &with_few_rows(options, &ageing::row_names());

@@ -149,6 +149,7 @@ pub(crate) fn described(root: &Path) -> Result<String, Fault> {
             ":!bench/SIZE.md",
             ":!bench/SOCKETS.md",
             ":!bench/VERSIONING.md",
+            ":!bench/WEBHOOKS.md",
             ":!bench/results",
             ":!chaos-tests/RESULTS.md",
             ":!chaos-tests/runs.jsonl",

@@ -56,6 +56,11 @@ pub(crate) struct BenchOptions {
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
     #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "backup"])]
     pub(crate) versioning: bool,
+    /// Compare a cluster that has ten webhooks with a plain one instead; writes bench/WEBHOOKS.md
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "large", "sockets", "encryption", "versioning"])]
+    #[arg(conflicts_with = "backup")]
+    pub(crate) webhooks: bool,
     /// Measure backups to MinIO and restores instead; needs micromamba and writes bench/BACKUP.md
     #[arg(long, conflicts_with_all = ["compare", "target", "long"])]
     #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]
@@ -162,6 +167,7 @@ impl BenchOptions {
             ("--counts", self.counts),
             ("--encryption", self.encryption),
             ("--versioning", self.versioning),
+            ("--webhooks", self.webhooks),
         ];
         words.extend(flags.iter().filter(|(_, given)| *given).map(|(name, _)| (*name).to_owned()));
         words
