@@ -61,6 +61,10 @@ pub(crate) struct LaterOptions {
     /// Compare an encrypted cluster with a plain one
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
     pub(crate) encryption: bool,
+    /// Compare downloads of files that clamd has scanned with plain ones
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup", "large"])]
+    pub(crate) scanning: bool,
     /// Compare a versioned bucket with a plain one
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
     #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "backup"])]

@@ -37,6 +37,7 @@ mod rivals;
 pub mod row;
 pub mod run;
 mod scale;
+mod scanning;
 pub mod side;
 mod sockets;
 mod study;

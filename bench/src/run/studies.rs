@@ -8,7 +8,8 @@ use crate::cli::{LaterOptions, RunOptions};
 use crate::fault::Fault;
 use crate::study::Study;
 use crate::{
-    ageing, backup, counts, delay, encryption, large, rivals, scale, sockets, versioning, webhooks,
+    ageing, backup, counts, delay, encryption, large, rivals, scale, scanning, sockets, versioning,
+    webhooks,
 };
 
 /// Runs the study that the options ask for, or else the usual rows.
@@ -29,6 +30,12 @@ pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode
         let options = &with_few_rows(options, &encryption::row_names());
         return conduct(options, encryption::row_names(), async |rows| {
             encryption::study(options, rows).await
+        });
+    }
+    if later.scanning {
+        let options = &with_few_rows(options, &scanning::row_names());
+        return conduct(options, scanning::row_names(), async |rows| {
+            scanning::study(options, rows).await
         });
     }
     if later.versioning {
