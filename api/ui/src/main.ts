@@ -11,6 +11,9 @@ if (sharedFile) {
   void import('./visitor/Visitor.svelte').then(({ default: Visitor }) => mount(Visitor, options));
 } else if (location.pathname === '/_/visitor') {
   location.replace('/');
+} else if (location.pathname.startsWith('/_/office/')) {
+  const options = { target: document.body };
+  void import('./files/editor/OfficeHost.svelte').then(({ default: Host }) => mount(Host, options));
 } else {
   mount(App, { target: document.body });
   // Only secure origins have service workers, and the page also works without one.

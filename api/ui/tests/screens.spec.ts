@@ -25,6 +25,7 @@ const SCREENS: Record<string, string[]> = {
   '/admin/nodes': ['Add a node'],
   '/admin/placement': [],
   '/admin/groups': [],
+  '/admin/office': [],
   '/admin/datasources': ['New datasource'],
   '/admin/versioning': ['New policy'],
   '/admin/fields': ['New field'],

@@ -16,6 +16,7 @@
   import Backups from './operations/Backups.svelte';
   import ClusterSettings from './operations/ClusterSettings.svelte';
   import Jobs from './operations/Jobs.svelte';
+  import Office from './operations/Office.svelte';
   import Services from './operations/Services.svelte';
   import VirusScanning from './operations/VirusScanning.svelte';
   import HelpDesk from './people/HelpDesk.svelte';
@@ -56,6 +57,7 @@
       { id: 'jobs', label: t`Jobs`, icon: 'jobs', View: Jobs },
       { id: 'backups', label: t`Backups`, icon: 'archive', View: Backups },
       { id: 'webhooks', label: t`Webhooks`, icon: 'send', View: Webhooks },
+      { id: 'office', label: t`Office editing`, icon: 'edit', View: Office },
       { id: 'services', label: t`Services`, icon: 'activity', View: Services },
       { id: 'scanning', label: t`Virus scanning`, icon: 'shield', View: VirusScanning },
       { id: 'settings', label: t`Settings`, icon: 'settings', View: ClusterSettings },

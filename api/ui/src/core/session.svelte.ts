@@ -52,6 +52,8 @@ class Session {
   /** The account's language, which may be empty, and the languages that the server speaks. */
   language = $state('');
   languages = $state.raw(LANGUAGES);
+  /** The files that the office editor opens, if there is one. */
+  office = $state.raw<Schema<'OfficeFormats'> | null>();
   /** True while the only node that receives the cookie is offline. */
   cannotRenew = $state(false);
 

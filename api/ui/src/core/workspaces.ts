@@ -18,6 +18,7 @@ export async function refreshWorkspaces() {
     mayCreateCells: start.MayCreateCells ?? true,
     quotaBytes: Number(start.QuotaBytes),
   });
+  session.office = start.Office;
   session.duties = start.Duties ?? [];
   // A node of an older release sends no organisation.
   session.organisation.name = start.Organisation?.Name ?? '';

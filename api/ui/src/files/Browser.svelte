@@ -10,6 +10,7 @@
   import IconButton from '../ui/IconButton.svelte';
   import { commandsFor, isInBin, paste, putOnClipboard } from './commands';
   import { dropTarget } from './drag';
+  import { needsOffice, openInOffice } from './editor/office';
   import { locationOf, shortLocationOf, type Item } from './item';
   import ItemList from './list/ItemList.svelte';
   import { beginVisit } from './list/place';
@@ -91,6 +92,7 @@
 
   function open(item: Item) {
     if (item.isFolder) navigate(folderUrl(item.path, item.at));
+    else if (needsOffice(item)) openInOffice(item.id);
     else previewed = item;
   }
 

@@ -12,6 +12,7 @@
   import { chooseNewVersion } from '../upload/new-version';
   import { askForFolder, confirmDeletion } from './commands';
   import { askForTextFile } from './editor/commands';
+  import { blankDocuments } from './editor/office';
   import type { Listing } from './listing';
   import { panel } from './panel/state.svelte';
 
@@ -53,6 +54,7 @@
           icon: 'folder',
           run: newFolder,
         },
+        ...blankDocuments(path),
         newText(t`New text file`, 'txt'),
         newText(t`New Markdown file`, 'md'),
       ],

@@ -15,6 +15,7 @@ import { download } from './content';
 import MoveDialog from './dialogs/MoveDialog.svelte';
 import NameDialog from './dialogs/NameDialog.svelte';
 import { edit, isEditable } from './editor/commands';
+import { officeLabel, openInOffice } from './editor/office';
 import {
   canPutInCell,
   canShare,
@@ -70,6 +71,7 @@ export function commandsFor(items: Item[], context: CommandContext): Command[][]
 function lookCommands(items: Item[], { listing, open }: CommandContext): Command[] {
   const [item, isOne] = [items[0], items.length === 1];
   const isEverything = !isOne && items.length === listing?.items.length && !listing.stretch;
+  const inOffice = officeLabel(item) ?? '';
   return [
     { label: t`Open`, icon: 'folder', when: isOne && item.isFolder, run: () => open(item) },
     {
@@ -80,6 +82,7 @@ function lookCommands(items: Item[], { listing, open }: CommandContext): Command
       run: () => open(item),
     },
     { label: t`Edit`, icon: 'edit', when: isOne && isEditable(item), run: () => edit(item) },
+    { label: inOffice, icon: 'edit', when: isOne && inOffice, run: () => openInOffice(item.id) },
     {
       label: t`Search in this folder`,
       icon: 'search',

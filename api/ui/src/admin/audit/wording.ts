@@ -16,6 +16,7 @@ const ACTIONS: Record<string, string> = {
   'put-user-group': t`Save group`,
   'put-connector': t`Save connector`,
   'delete-connector': t`Delete connector`,
+  'put-office': t`Set up office editing`,
   'put-organisation': t`Save organisation settings`,
 };
 

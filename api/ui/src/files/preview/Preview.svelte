@@ -10,6 +10,7 @@
   import Problem from '../../ui/Problem.svelte';
   import { download } from '../content';
   import { edit, isEditable } from '../editor/commands';
+  import { officeLabel, openInOffice } from '../editor/office';
   import { kindOf, type Item } from '../item';
   import FileName from '../list/FileName.svelte';
   import { closeOnBack } from './back';
@@ -25,6 +26,7 @@
 
   const readers = import('./readers');
   const kind = $derived(kindOf(item));
+  const inOffice = $derived(officeLabel(item));
   let stage: HTMLElement;
   let turns = $state(0);
   let encoding = $state('');
@@ -73,6 +75,13 @@
     </div>
     {#if kind === 'image'}<IconButton icon="retry" label={t`Rotate`} onclick={() => turns++} />{/if}
     {#if isEditable(item)}<IconButton icon="edit" label={t`Edit`} onclick={startEditing} />{/if}
+    {#if inOffice}
+      <IconButton
+        icon={isEditable(item) ? kind : 'edit'}
+        label={inOffice}
+        onclick={() => openInOffice(item.id)}
+      />
+    {/if}
     {#if onstep}
       <IconButton icon="left" label={t`Previous file`} onclick={() => onstep(-1)} />
       <IconButton icon="right" label={t`Next file`} onclick={() => onstep(1)} />
