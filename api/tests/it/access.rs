@@ -27,6 +27,7 @@ mod lineage;
 mod mounts;
 mod moves;
 mod named_like_bins;
+mod office;
 mod policy_rows;
 mod recreated;
 mod returning;

@@ -60,6 +60,7 @@ mod shortcuts;
 mod sign_in;
 mod socket;
 mod stalling_stores;
+mod stand_in_editor;
 mod sync;
 mod teams;
 mod test_clock;

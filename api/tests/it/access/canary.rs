@@ -11,7 +11,9 @@ use crate::search::{find, while_indexing};
 /// Creates hidden objects next to those that Bob can see. Returns the slug of his cell and the slug
 /// of another cell.
 async fn plant(office: &Office) -> (String, String) {
-    let Office { node, ana, bob, .. } = office;
+    let Office { node, admin, ana, bob } = office;
+    let editor = crate::stand_in_editor::StandInEditor::start().await;
+    node.call_as(admin, "PUT", "/a/skep/office", editor.settings()).await;
     office.create(&["personal-files/canary/shared/sub/a.txt"]).await;
     let cell = office.share(&["personal-files/canary/shared"], "rw").await;
     for folder in ["common-files/open", "personal-files/canary/shared"] {

@@ -211,6 +211,7 @@ fn undocumented_routes() -> Vec<(String, &'static str)> {
         include_str!("../../../src/pages/sign_in.rs"),
         include_str!("../../../src/pages/sign_in/oidc.rs"),
         include_str!("../../../src/rest/ws.rs"),
+        include_str!("../../../src/wopi.rs"),
     ];
     let mut routes = Vec::new();
     for line in sources.into_iter().flat_map(str::lines) {

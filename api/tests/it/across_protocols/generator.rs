@@ -42,6 +42,8 @@ const BUCKETS_ABOVE: u64 = 200;
 const RECREATIONS_ABOVE: u64 = 300;
 /// From this seed on, two runs in five have accidents instead, and one of them spread homes.
 const ACCIDENTS_FROM: u64 = 10_000;
+/// From this seed on, half of the plain runs also use the office editor.
+const EDITORS_FROM: u64 = 20_000;
 
 /// Returns about `count` steps, or more.
 pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
@@ -83,6 +85,9 @@ pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
             steps.insert(dice.below(steps.len()), Step::Wait { pause: Pause::TwoDays });
         }
     }
+    if seed >= EDITORS_FROM && seed % 4 < 2 {
+        add_editor_steps(&mut dice, &mut steps);
+    }
     add_app_steps(&mut dice, &mut steps);
     if has_departure {
         steps.extend(departure::draw(&mut dice));
@@ -90,6 +95,21 @@ pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
         add_visitor_step(&mut dice, &mut steps);
     }
     steps
+}
+
+/// Opens some files right after they were written, and saves them any number of steps later.
+fn add_editor_steps(dice: &mut Dice, steps: &mut Vec<Step>) {
+    for index in (0..steps.len()).rev() {
+        let Step::Write { by, at } = steps[index] else { continue };
+        if dice.one_in(2) {
+            let user = dice.pick(&[by.user, by.user, User::Bob]);
+            for is_last in [true, false] {
+                let later = index + 1 + dice.below((steps.len() - index).min(4));
+                steps.insert(later, Step::SaveInEditor { user, is_last });
+            }
+            steps.insert(index + 1, Step::OpenInEditor { user, at });
+        }
+    }
 }
 
 /// Lets a link's visitor upload to a name that the steps have used.

@@ -5,6 +5,7 @@
 mod administration;
 mod apps;
 mod drop_box;
+mod editor;
 mod files;
 mod handed_shares;
 mod leaving;
@@ -37,6 +38,7 @@ pub(super) struct Player<'a> {
     denials: BTreeMap<User, BTreeSet<String>>,
     roles: BTreeMap<User, Vec<String>>,
     uploads: Vec<files::OpenUpload>,
+    editing: editor::Editing,
     /// The last contents of the files that must be in a recycle bin.
     recycled: BTreeSet<Content>,
     /// The places at which a file was deleted through WebDAV.
@@ -57,6 +59,7 @@ impl<'a> Player<'a> {
             denials: BTreeMap::new(),
             roles: BTreeMap::new(),
             uploads: Vec::new(),
+            editing: editor::Editing::default(),
             recycled: BTreeSet::new(),
             deleted: BTreeSet::new(),
             writes: 0,
@@ -85,6 +88,7 @@ impl<'a> Player<'a> {
         self.snapshots.push(after);
         self.check_tree()?;
         readers::check(self.world, &self.oracle, &self.snapshots, &self.entrances).await?;
+        Box::pin(self.check_editors()).await?;
         self.check_ids().await
     }
 
@@ -121,6 +125,10 @@ impl<'a> Player<'a> {
             Step::SetAccess { user, view, is_open } => self.set_access(user, view, is_open).await,
             Step::SetSuspended { user, is_suspended } => self.suspend(user, is_suspended).await,
             Step::InApp { user, at, action } => self.in_app(user, at, action).await,
+            Step::OpenInEditor { user, at } => Box::pin(self.open_in_editor(user, at)).await,
+            Step::SaveInEditor { user, is_last } => {
+                Box::pin(self.save_in_editor(user, is_last)).await
+            }
             Step::DropIn { user, at } => self.drop_in(user, at).await,
             Step::Leave(departure) => self.leave(departure).await,
             Step::RestoreAsHeir { leaver } => self.restore_as_heir(leaver).await,

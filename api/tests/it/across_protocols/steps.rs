@@ -135,6 +135,10 @@ pub(super) enum Step {
     DropIn { user: User, at: Spot },
     /// Acts on a file in one of Nextcloud's apps.
     InApp { user: User, at: Spot, action: AppAction },
+    /// Opens a file in the office editor, which holds no lock between steps.
+    OpenInEditor { user: User, at: Spot },
+    /// Saves the user's newest document under a lock, or else as a last save without one.
+    SaveInEditor { user: User, is_last: bool },
     /// The administrator closes to `whom` what `user` has at a name.
     Deny { user: User, at: Spot, whom: User },
     /// The administrator closes it to a new role with two members.
@@ -179,6 +183,7 @@ impl Step {
             | Self::DeleteVersion { by, .. } => Some(by.user),
             Self::CompleteParts { user }
             | Self::EmptyBucket { user, .. }
+            | Self::SaveInEditor { user, .. }
             | Self::InApp { user, .. } => Some(user),
             _ => None,
         }
