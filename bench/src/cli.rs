@@ -63,7 +63,8 @@ pub(crate) struct LaterOptions {
     pub(crate) encryption: bool,
     /// Compare downloads of files that clamd has scanned with plain ones
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup", "large"])]
+    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup"])]
+    #[arg(conflicts_with = "large")]
     pub(crate) scanning: bool,
     /// Compare a versioned bucket with a plain one
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]

@@ -40,7 +40,7 @@ pub(crate) async fn change(request: RestRequest) -> RestResult {
     Ok(answer(Box::pin(administration::change(&caller, request.json()?)).await?))
 }
 
-/// Has a virus scanner judge a harmless text, for administrators.
+/// Sends a harmless text to a virus scanner, for administrators.
 #[utoipa::path(
     post, path = "/a/skep/scan/test", tag = "scanning", operation_id = "test_scanner",
     request_body = ScannerTest,

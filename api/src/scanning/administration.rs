@@ -1,4 +1,4 @@
-//! What administrators do with the virus scanner: set it up, test it, and see and release findings.
+//! Lets administrators set up and test the virus scanner, and see and release its findings.
 
 use std::net::Ipv6Addr;
 
@@ -141,7 +141,7 @@ pub(crate) async fn test(caller: &Caller, sent: ScannerTest) -> Result<ScannerVe
     Ok(ScannerVersion { version: probe(&address).await? })
 }
 
-/// Has all versions of all files scanned, including those from before scanning was enabled.
+/// Starts the scan of all versions of all files, also of those that were never scanned.
 pub(crate) async fn scan_again(caller: &Caller) -> Result<(), Failure> {
     propose(caller, cluster_command::What::ScanAgain(true)).await
 }

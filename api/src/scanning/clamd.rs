@@ -31,7 +31,7 @@ pub(super) enum ScanFault {
     Unreadable(#[from] BodyError),
 }
 
-/// Has the scanner judge a harmless text, and returns its version.
+/// Scans a harmless text, and returns the version of the scanner.
 pub(super) async fn probe(address: &str) -> Result<String, ScanFault> {
     ping(address).await?;
     let text = Box::pin(stream::iter([Ok(Bytes::from_static(b"This is a test of the scanner."))]));

@@ -42,7 +42,7 @@ enum ScanCommand {
         target: RestTarget,
         /// The address at which every node reaches clamd.
         #[arg(value_name = "HOST:PORT")]
-        address: String,
+        scanner: String,
         /// The datasources that are not scanned, or none. At first it is buckets.
         #[arg(long, value_name = "DATASOURCES", value_delimiter = ',')]
         exempt: Option<Vec<String>>,
@@ -58,13 +58,13 @@ enum ScanCommand {
     },
     /// Switches scanning off. Infected files stay blocked.
     Disable(RestTarget),
-    /// Has a scanner judge a harmless text, and prints its version.
+    /// Sends a harmless text to a scanner, and prints its version.
     Test {
         #[command(flatten)]
         target: RestTarget,
         /// The address of clamd. If omitted, it is the saved one.
         #[arg(value_name = "HOST:PORT")]
-        address: Option<String>,
+        scanner: Option<String>,
     },
     /// Shows whether the scanner works, and lists the infected files.
     Status(RestTarget),
@@ -81,13 +81,13 @@ enum ScanCommand {
 
 pub(in crate::cli) fn run(arguments: ScanArguments) -> Result<(), CliError> {
     match arguments.command {
-        ScanCommand::Enable { target, address, mut exempt, max_size, unscannable, force } => {
+        ScanCommand::Enable { target, scanner, mut exempt, max_size, unscannable, force } => {
             if let Some(names) = &mut exempt {
                 names.retain(|name| name != "none");
             }
             let settings = json!({
                 "Enabled": true,
-                "Address": address,
+                "Address": scanner,
                 "ExemptDatasources": exempt,
                 "MaxBytes": max_size,
                 "RefuseUnscannable": unscannable.map(|fate| fate == "refuse"),
@@ -101,8 +101,8 @@ pub(in crate::cli) fn run(arguments: ScanArguments) -> Result<(), CliError> {
             let done = "virus scanning is off; infected files stay blocked until they are released";
             target.change("PUT /a/skep/scan", &json!({"Enabled": false}), done)
         }
-        ScanCommand::Test { target, address } => {
-            let scanner = json!({"Address": address.unwrap_or_default()});
+        ScanCommand::Test { target, scanner } => {
+            let scanner = json!({"Address": scanner.unwrap_or_default()});
             let answer = target.call("POST /a/skep/scan/test", &scanner)?;
             target.report(&answer, &format!("the scanner works: {}", text(&answer["Version"])));
             Ok(())
