@@ -54,7 +54,10 @@ async fn a_finding_is_announced_once_and_blocks_until_it_is_released() {
     let file = json!({"Path": "common-files/a", "Type": "LEAF", "MetaStore": {"Contents": MARKER}});
     node.call_as(&ana, "POST", "/a/tree/create", json!({"Nodes": [file]})).await;
     let found = node.wait_for_findings(1).await[0].clone();
-    assert_eq!([&found["Name"], &found["Path"], &found["Author"]], [FINDING, "Common/a", "ana"]);
+    assert_eq!(
+        [&found["Name"], &found["Path"], &found["Author"]],
+        [FINDING, "common-files/a", "ana"]
+    );
     assert_eq!(node.read("common-files/a").await, Err(403));
     assert_eq!(node.names(&ana.token, "common-files").await, ["a"]);
     let inbox = node.call_as(&ana, "POST", "/a/activity/stream", json!({"Context": "MYFEED"}));
