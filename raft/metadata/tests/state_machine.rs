@@ -152,5 +152,7 @@ mod tree_model;
 mod undo_model;
 #[path = "state_machine/past/upkeep.rs"]
 mod upkeep;
+#[path = "state_machine/contents/verdicts.rs"]
+mod verdicts;
 #[path = "state_machine/buckets/versioning.rs"]
 mod versioning;

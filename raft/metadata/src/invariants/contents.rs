@@ -8,15 +8,15 @@ use skep_placement::ids::{ContentId, InstanceId, Stamp};
 use super::{InvariantChecker, count};
 use crate::keys::{
     ByIdKey, ChargedBytesKey, ChunkKey, CondemnedKey, ContentKey, DeleteKey, HiddenExpiryKey,
-    HiddenKey, ManifestKey, PinKey, RepairKey, StampKey, StateKey, UploadExpiryKey, VersionByIdKey,
-    VersionKey,
+    HiddenKey, InfectedKey, ManifestKey, PinKey, RepairKey, StampKey, StateKey, UploadExpiryKey,
+    VersionByIdKey, VersionKey,
 };
 use crate::state::contents::{chunk, content};
 use crate::state::files::quota_charge;
 use crate::state::past::hidden_version;
 use crate::state::read;
 use crate::store::{Direction, Family, StateError};
-use crate::wire::meta::v1::{ContentRecord, ManifestPart};
+use crate::wire::meta::v1::{ContentRecord, ManifestPart, VerdictKind};
 
 impl InvariantChecker<'_> {
     pub(super) fn contents(&mut self) -> Result<(), StateError> {
@@ -67,8 +67,21 @@ impl InvariantChecker<'_> {
             format!("{listed} contents are listed as condemned, {condemned} are")
         });
         self.charges()?;
+        self.infected()?;
         self.hidden_versions()?;
         self.pins()
+    }
+
+    fn infected(&mut self) -> Result<(), StateError> {
+        let mut contents = self.all::<ContentKey>()?;
+        contents.retain(|(_, record)| {
+            record.verdict.as_ref().is_some_and(|it| it.kind() == VerdictKind::Infected)
+        });
+        let listed = self.all::<InfectedKey>()?;
+        let is_same =
+            contents.iter().map(|(key, _)| key.content).eq(listed.iter().map(|it| it.0.content));
+        self.ensure(is_same, || format!("{listed:?} are not the infected contents"));
+        Ok(())
     }
 
     /// Checks that no hidden version is current, and that both indexes list exactly those versions.

@@ -12,7 +12,7 @@ use skep_placement::ids::ContentId;
 use crate::keys::{
     self, ContentKey, ContentPartsKey, Counter, ManifestKey, MultipartKey, MultipartPartKey,
 };
-use crate::state::contents::{content, manifest};
+use crate::state::contents::{content, manifest, verdict};
 use crate::state::files::quota_charge;
 use crate::state::rejection::{Stop, id, refuse};
 use crate::state::transaction::Transaction;
@@ -106,6 +106,7 @@ fn take_chunks(
         }
     }
     quota_charge::remove(transaction, &mut record)?;
+    verdict::forget(transaction, content, &record);
     transaction.delete(&ContentKey { content });
     Ok(())
 }
