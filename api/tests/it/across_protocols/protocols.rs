@@ -124,7 +124,9 @@ impl<'a> Client<'a> {
         let ticket = signed.status.is_success().then(|| text_of(&signed.json()["Ticket"]))?;
         let name: String = form_urlencoded::byte_serialize(name.as_bytes()).collect();
         let form = format!("ticket={ticket}&names={name}");
-        let answer = self.world.node.visit("POST", "/a/skep/content/selection", &[], &form).await;
+        let request = Request::post("/a/skep/content/selection")
+            .header("content-type", "application/x-www-form-urlencoded");
+        let answer = self.send(request, &form).await;
         Some(Content::all_in(&answer.text()))
     }
 
