@@ -13,11 +13,11 @@ if [ "${1:-}" != --isolated ]; then
     flock 9
     "$deploy/tests/base-image.sh" "$cache"
     stamp=$(cat "$binary" "$deploy"/debian/* | cksum)
-    if [ "$(cat "$cache/dist/stamp" 2>/dev/null)" != "$stamp" ]; then
+    if [ "$(cat "$cache/dist/checksum" 2>/dev/null)" != "$stamp" ]; then
         rm -rf "$cache/dist"
         (cd "$deploy" && ${SKEP_XTASK:-cargo xtask} dist --binary "$binary" --out "$cache/dist")
         rm "$cache"/dist/*.tar.gz
-        echo "$stamp" >"$cache/dist/stamp"
+        echo "$stamp" >"$cache/dist/checksum"
     fi
     work=$(mktemp -d)
     groups=
@@ -111,6 +111,10 @@ sed -e '/^FROM .* AS build/,/^$/c FROM scratch AS build\nCOPY dist /dist' \
     -e 's/^FROM .*debian.*/FROM base/' "$deploy/container/Containerfile" >context/Containerfile
 image=$(sed -n 's/^  image: //p' "$deploy/container/compose.yaml")
 build "$image"
+podman run --rm --no-healthcheck --network none --entrypoint= "$image" cat /usr/bin/skep |
+    cksum >found
+dpkg-deb --fsys-tarfile context/dist/skep_*.deb | tar -xO ./usr/bin/skep | cksum | cmp -s - found ||
+    fail "the image has an older binary"
 cat >context/Containerfile <<END
 FROM base
 RUN apt-get update && apt-get install -y --no-install-recommends caddy
