@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { openFolder } from './support/documents';
 import { button, choose, names } from './support/files';
-import { expect, test } from './support/fixture';
+import { expect, signIn, test } from './support/fixture';
 import { inspect } from './support/inspect';
 import { press, submit } from './support/steps';
 import { TWO_PARTS } from './support/uploads';
@@ -113,4 +113,20 @@ test('a file is inflated only as far as it is sent @long', async ({ page, admin 
   expect(backingStorageSize).toBeLessThan(80 << 20);
   await press(page, 'Close uploads');
   await submit(page, 'Give up');
+});
+
+test('a reader is told to extract elsewhere @long', async ({ page, admin }) => {
+  const ana = await admin.createUser('Ana');
+  const ben = await admin.createUser('Ben');
+  await ana.mkdir('personal-files/Packs');
+  await ana.put('personal-files/Packs/a.zip', zip([{ name: 'a.txt', content: 'honey' }]));
+  const Room = {
+    Label: 'Packs',
+    RootNodes: [{ Path: 'personal-files/Packs' }],
+    ACLs: { [ben.uuid]: { Actions: [{ Name: 'read', Value: '1' }] } },
+  };
+  const { Slug } = (await ana.call('PUT', '/a/share/cell', { Room })) as { Slug: string };
+  await signIn(page, ben, `/f/${Slug}`);
+  await choose(page, 'a.zip', 'Extract…');
+  await expect(page.getByRole('dialog')).toContainText('Choose another place.');
 });
