@@ -52,6 +52,9 @@ export interface components {
             running: components["schemas"]["RunningBackupStatus"][];
             schedule?: components["schemas"]["BackupScheduleStatus"] | null;
         };
+        BlankCreated: {
+            Uuid: string;
+        };
         CellReference: {
             Label: string;
             Scope: string;
@@ -641,6 +644,30 @@ export interface components {
             StorageType: string;
             VersioningPolicyName: string;
         };
+        OfficeForm: {
+            AccessToken: string;
+            AccessTokenTtl: string;
+            Name: string;
+            Url: string;
+            Uuid: string;
+            WopiSrc: string;
+        };
+        OfficeFormats: {
+            Edited: string[];
+            Viewed: string[];
+        };
+        OfficeReport: {
+            Enabled: boolean;
+            Formats: components["schemas"]["OfficeFormats"];
+            LastRefusal: string;
+            Settings: components["schemas"]["OfficeSetup"];
+        };
+        OfficeSetup: {
+            Authority: string;
+            EditorUrl: string;
+            Networks: string[];
+            SkepUrl: string;
+        };
         PersonalFolder: {
             Bytes: string;
             Files: string;
@@ -862,6 +889,26 @@ export interface components {
             Login: string;
             Name: string;
             Roles: string[];
+        };
+        ScanFinding: {
+            Author: string;
+            Datasource: string;
+            FoundAt: string;
+            Id: string;
+            Name: string;
+            Path: string;
+        };
+        ScannerVersion: {
+            Version: string;
+        };
+        ScanStatus: {
+            Address: string;
+            Enabled: boolean;
+            Error: string;
+            Findings: components["schemas"]["ScanFinding"][];
+            Incomplete: string[];
+            ScanningAgain: string[];
+            Version: string;
         };
         ScrubStatus: {
             absent_shards: number;
@@ -1184,6 +1231,7 @@ export interface components {
             Login: string;
             MayCreateCells: boolean;
             Nodes: string[];
+            Office?: components["schemas"]["OfficeFormats"] | null;
             Organisation: components["schemas"]["skepOrganisation"];
             QuotaBytes: string;
             Shades: {
@@ -1334,6 +1382,27 @@ export interface components {
         WarningCause: {
             next_step?: string | null;
             warnings: string[];
+        };
+        WebhookChangeKind: "create" | "update" | "move" | "delete" | "metadata";
+        WebhookList: {
+            Webhooks: components["schemas"]["WebhookSummary"][];
+        };
+        WebhookSummary: {
+            DeliveredAt?: string | null;
+            FailedAt?: string | null;
+            Failing: boolean;
+            Folder: string;
+            Id: string;
+            Kinds: components["schemas"]["WebhookChangeKind"][];
+            LagSeconds: number;
+            LastError: string;
+            Login: string;
+            Secret?: string | null;
+            Url: string;
+        };
+        WebhookTest: {
+            Error: string;
+            Success: boolean;
         };
         WorkerStatus: {
             done: number;
