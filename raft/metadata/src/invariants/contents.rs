@@ -13,7 +13,7 @@ use crate::keys::{
 };
 use crate::state::contents::{chunk, content};
 use crate::state::files::quota_charge;
-use crate::state::past::hidden_version;
+use crate::state::past::{hidden_version, version_number};
 use crate::state::read;
 use crate::store::{Direction, Family, StateError};
 use crate::wire::meta::v1::{ContentRecord, ManifestPart, VerdictKind};
@@ -22,17 +22,20 @@ impl InvariantChecker<'_> {
     pub(super) fn contents(&mut self) -> Result<(), StateError> {
         let mut references = self.multipart_uploads()?;
         self.kept_versions(&mut references)?;
+        let mut unlisted = 0;
         for (key, version) in self.all::<VersionKey>()? {
             self.totals.versions += 1;
             self.totals.version_bytes = self.totals.version_bytes.saturating_add(version.size);
             *references.entry(ContentId(version.content)).or_default() += 1;
             let id = read::stored_id(&version.version, "a version id")?;
-            let number = read::get(self.state, &VersionByIdKey { entry: key.entry, version: id })?;
+            let by_id = VersionByIdKey { entry: key.entry, version: id };
+            let number = version_number::find(self.state, &by_id)?;
+            unlisted += u64::from(read::get(self.state, &by_id)?.is_none());
             self.ensure(number == Some(version.number) && key.number.0 == version.number, || {
                 format!("version {id} has an inconsistent number")
             });
         }
-        let versions = self.totals.versions;
+        let versions = self.totals.versions - unlisted;
         let ids = count(self.all::<VersionByIdKey>()?.len());
         self.ensure(ids == versions, || format!("{ids} version ids for {versions} versions"));
         for (key, record) in self.all::<ContentKey>()? {

@@ -11,7 +11,7 @@ use crate::state::buckets::object::ObjectName;
 use crate::state::contents::{chunk, content, manifest};
 use crate::state::files::entry;
 use crate::state::files::path::Located;
-use crate::state::past::history;
+use crate::state::past::{history, version_number};
 use crate::state::{limits, object_id, read};
 use crate::store::{Family, ReadState, StateError};
 use crate::wire::meta::v1::{
@@ -144,9 +144,8 @@ fn version(
         return read::expect(state, &VersionKey { entry: located.entry, number }).map(Some);
     }
     let Ok(version) = VersionId::try_from(wanted) else { return Ok(None) };
-    let Some(number) = read::get(state, &VersionByIdKey { entry: located.entry, version })? else {
-        return Ok(None);
-    };
+    let by_id = VersionByIdKey { entry: located.entry, version };
+    let Some(number) = version_number::find(state, &by_id)? else { return Ok(None) };
     let key = VersionKey { entry: located.entry, number: Descending(number) };
     let version = read::expect(state, &key)?;
     Ok((is_past || sight.shows_version(located.entry, &version)?).then_some(version))

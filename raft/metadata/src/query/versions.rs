@@ -4,6 +4,7 @@ use super::{Found, absent, look_up, page};
 use crate::keys::{Descending, VersionByIdKey, VersionKey};
 use crate::state::access::reach::Sight;
 use crate::state::files::entry;
+use crate::state::past::version_number;
 use crate::state::read;
 use crate::store::StateError;
 use crate::wire::meta::v1::{VersionPage, VersionRecord, VersionsQuery};
@@ -19,7 +20,9 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
     }
     let limit = page(query.limit);
     let named = match query.before_version.as_ref().try_into() {
-        Ok(version) => read::get(state, &VersionByIdKey { entry: located.entry, version })?,
+        Ok(version) => {
+            version_number::find(state, &VersionByIdKey { entry: located.entry, version })?
+        }
         Err(_no_id) => None,
     };
     let newest = named.unwrap_or(query.before).checked_sub(1).unwrap_or(u64::MAX);

@@ -7,4 +7,5 @@ pub(crate) mod feed;
 pub(crate) mod hidden_version;
 pub(crate) mod history;
 pub(crate) mod last_place;
+pub(crate) mod version_number;
 pub(crate) mod version_window;

@@ -12,8 +12,9 @@ use skep_metadata::level::Level;
 use skep_metadata::state::ApplyPosition;
 use skep_metadata::store::{Direction, Family, ReadState, Rows, StateError};
 use skep_metadata::wire::meta::v1::{
-    Actor, Batch, Command, DeleteEntry, ListQuery, MoveEntry, OpenSession, Origin, Proposal, Query,
-    Saver, SetMeta, StatQuery, answer, command, new_content, outcome, query, tree_command,
+    Actor, Batch, Command, ContentQuery, DeleteEntry, ListQuery, MoveEntry, OpenSession, Origin,
+    Proposal, Query, Saver, SetMeta, StatQuery, answer, command, new_content, outcome, query,
+    tree_command,
 };
 
 use super::group::{Group, id, path, put_of, tree};
@@ -153,4 +154,23 @@ fn listings_and_stats_read_by_id_only_for_rows_of_older_levels() {
     assert_eq!([&old[0].0, &old[1].0], [&new[0].0, &new[1].0]);
     assert_eq!([old[0].1, old[1].1], [5, 1]);
     assert_eq!([new[0].1, new[1].1], [2, 0]);
+}
+
+#[test]
+fn a_first_version_is_found_without_a_row_by_id() {
+    let mut group = Group::datasource_at(Level::NEWEST);
+    let entry = group.id();
+    let first = group.id();
+    let put = |version: &Bytes| {
+        let bytes = new_content::From::Inlined(Bytes::from_static(b"1"));
+        tree_command::What::PutFile(put_of("/f", entry.clone(), version.clone(), 1, bytes))
+    };
+    group.tree(put(&first)).unwrap();
+    assert!(group.rows().iter().all(|(_, key, _)| key[0] != KeyKind::VersionById.number()));
+    group.put("/f", b"22").unwrap();
+    assert!(group.tree(put(&first)).unwrap_err().detail.contains("already in use"));
+    let asked = ContentQuery { path: path("/f"), version: first, ..ContentQuery::default() };
+    let answer::What::Content(found) = group.query(query::What::Content(asked)) else { panic!() };
+    assert_eq!(found.inlined, b"1"[..]);
+    group.check();
 }

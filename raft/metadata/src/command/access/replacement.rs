@@ -15,6 +15,7 @@ use crate::state::contents::content;
 use crate::state::files::lock;
 use crate::state::files::path::{self, Located};
 use crate::state::files::tree::Target;
+use crate::state::past::version_number;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::rights::entry_rules::opens;
@@ -183,7 +184,7 @@ pub(crate) fn add_as_version(
             entry: existing.entry,
             version: read::stored_id(&source.current.version, "a version id")?,
         };
-        if transaction.get(&key)?.is_none() {
+        if version_number::find_counted(transaction, &key)?.is_none() {
             version.version.clone_from(&source.current.version);
         }
     }

@@ -13,7 +13,7 @@ use crate::state::files::path::Located;
 use crate::state::files::tree::{self, Parents, Target, Weight};
 use crate::state::files::{entry, precondition};
 use crate::state::past::feed::{self, TreeChange};
-use crate::state::past::{bin_role, hidden_version};
+use crate::state::past::{bin_role, hidden_version, version_number};
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::transaction::Transaction;
 use crate::state::{implicit, limits};
@@ -179,7 +179,7 @@ pub(crate) fn add_version(
     assert!(!existing.is_folder(), "writing a version over a folder would orphan its members");
     let by_id =
         VersionByIdKey { entry: existing.entry, version: id(&version.version, "version id")? };
-    if transaction.get(&by_id)?.is_some() {
+    if version_number::find_counted(transaction, &by_id)?.is_some() {
         return Err(invalid(format!("the version id {} is already in use", by_id.version)));
     }
     save::mark_placeholder(transaction, existing, version)?;
@@ -238,7 +238,7 @@ pub(crate) fn store_version(
     version: &VersionRecord,
 ) -> Result<(), Stop> {
     let entry = by_id.entry;
-    transaction.put(by_id, &version.number);
+    version_number::list(transaction, by_id, version.number);
     hidden_version::list(transaction, entry, version);
     transaction.put(&VersionKey { entry, number: Descending(version.number) }, version);
     transaction.count(|totals| {

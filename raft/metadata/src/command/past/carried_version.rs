@@ -12,6 +12,7 @@ use crate::state::contents::content;
 use crate::state::files::entry;
 use crate::state::files::path::Located;
 use crate::state::files::tree::{self, Target};
+use crate::state::past::version_number;
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
 use crate::state::transaction::Transaction;
 use crate::wire::meta::v1::{CarriedVersion, Done, PutFile, RejectionCode, VersionRecord};
@@ -60,7 +61,7 @@ fn insert(
     let entry = file.entry;
     let by_id = VersionByIdKey { entry, version: id(&version.version, "version id")? };
     if version.number >= file.current.version_number
-        || transaction.get(&by_id)?.is_some()
+        || version_number::find_counted(transaction, &by_id)?.is_some()
         || transaction.get(&VersionKey { entry, number: Descending(version.number) })?.is_some()
     {
         return Err(refuse(RejectionCode::PreconditionFailed, "the file already has this version"));

@@ -15,7 +15,7 @@ use crate::state::files::path::Located;
 use crate::state::files::tree::{self, Parents};
 use crate::state::files::{entry, lock, precondition};
 use crate::state::past::feed::{self, TreeChange};
-use crate::state::past::{hidden_version, history};
+use crate::state::past::{hidden_version, history, version_number};
 use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take, take_saturating};
@@ -90,13 +90,14 @@ pub(crate) fn use_again(
 fn used(transaction: &Transaction<'_>, command: &UseVersion) -> Result<VersionRecord, Stop> {
     if !command.of_entry.is_empty() {
         let (sight, entry) = (transaction.source_sight(), id(&command.of_entry, "entry id")?);
-        let (_, version) = find(sight, entry, &command.of_version, command.with_hidden)?;
+        let (_, version) =
+            find(transaction, sight, entry, &command.of_version, command.with_hidden)?;
         check_source(sight, entry, &version)?;
         return Ok(version);
     }
     let mut located = file(transaction, command.path.as_ref())?;
     let (_, version) = if command.with_hidden {
-        find(transaction.sight(), located.entry, &command.of_version, true)?
+        find(transaction, transaction.sight(), located.entry, &command.of_version, true)?
     } else {
         find_of(transaction, &located, &command.of_version)?
     };
@@ -247,7 +248,7 @@ fn find_of(
     located: &Located,
     version: &[u8],
 ) -> Result<(VersionKey, VersionRecord), Stop> {
-    let found = find(transaction.sight(), located.entry, version, false);
+    let found = find(transaction, transaction.sight(), located.entry, version, false);
     let unknown = matches!(
         &found,
         Err(Stop::Refused(rejection)) if rejection.code() == RejectionCode::VersionNotFound
@@ -267,13 +268,14 @@ fn find_of(
 
 /// Finds a version by id, even if its file has been deleted.
 fn find(
+    transaction: &Transaction<'_>,
     sight: Sight<'_>,
     entry: EntryId,
     version: &[u8],
     with_hidden: bool,
 ) -> Result<(VersionKey, VersionRecord), Stop> {
     let version: VersionId = id(version, "version id")?;
-    let number = read::get(sight.state, &VersionByIdKey { entry, version })?;
+    let number = version_number::find_counted(transaction, &VersionByIdKey { entry, version })?;
     let key = VersionKey { entry, number: Descending(number.ok_or_else(|| no_version(version))?) };
     let record = read::expect(sight.state, &key)?;
     if record.is_hidden() && !with_hidden {

@@ -16,7 +16,7 @@ state_key!(
 );
 
 state_key!(
-    /// Maps a version's id to its number.
+    /// Maps a version's id to its number. From level 4 on, a first version gets no such row.
     VersionByIdKey {
         /// The id of the file.
         entry: EntryId,

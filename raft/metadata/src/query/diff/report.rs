@@ -10,6 +10,7 @@ use crate::keys::{ByIdKey, VersionByIdKey};
 use crate::query::path_bytes;
 use crate::state::files::path::Located;
 use crate::state::files::tree::bytes_of;
+use crate::state::past::version_number;
 use crate::state::rights::bits;
 use crate::state::{limits, lineage, read};
 use crate::store::StateError;
@@ -39,7 +40,8 @@ impl DiffWalk<'_> {
             Some(was) if !is_folder(was) => {
                 let version: VersionId = read::stored_id(&was.version, "a version id")?;
                 let entry = read::stored_id(&was.entry, "an entry id")?;
-                read::get(self.sight.state, &VersionByIdKey { entry, version })?.is_none()
+                version_number::find(self.sight.state, &VersionByIdKey { entry, version })?
+                    .is_none()
             }
             Some(_) | None => false,
         };
