@@ -13,6 +13,7 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
+mod answers;
 mod audit;
 mod audit_pace;
 mod audited_hold;
@@ -23,6 +24,7 @@ mod pace;
 mod rights_change;
 mod session;
 
+use self::answers::KeptAnswers;
 use self::entry_shares::EntryShares;
 use crate::keys::{AppliedIndexKey, FormatKey, StampKey};
 use crate::level::Level;
@@ -56,6 +58,7 @@ pub fn apply_batch(
     let mut outcomes = Vec::with_capacity(batch.proposals.len());
     let mut written_bytes = Vec::with_capacity(batch.proposals.len());
     let mut shares = EntryShares::default();
+    let mut answers = KeptAnswers::default();
     for proposal in &batch.proposals {
         let last_stamp = transaction.stamp();
         transaction.advance(batch);
@@ -64,10 +67,11 @@ pub fn apply_batch(
         let known_level = proposal.command.as_ref().map_or(0, |command| command.level);
         transaction.raise_level(Level::from_wire(known_level));
         ages::record_gap(&mut transaction, batch, last_stamp)?;
-        outcomes.push(apply_proposal(&mut transaction, &mut shares, proposal)?);
+        outcomes.push(apply_proposal(&mut transaction, &mut shares, &mut answers, proposal)?);
         written_bytes.push((transaction.entry_bytes() - before) as u64);
     }
     transaction.keep();
+    answers.store(&mut transaction)?;
     transaction.put(&StampKey {}, &transaction.stamp());
     transaction.put(&AppliedIndexKey {}, &position.index);
     let has_indexes = kind == GroupKind::System && transaction.level() >= Level::FOUR;
@@ -82,12 +86,13 @@ pub fn apply_batch(
 fn apply_proposal(
     transaction: &mut Transaction<'_>,
     shares: &mut EntryShares,
+    answers: &mut KeptAnswers,
     proposal: &Proposal,
 ) -> Result<Outcome, StateError> {
     let Some(command) = &proposal.command else {
-        return session::apply(transaction, shares, proposal);
+        return session::apply(transaction, shares, answers, proposal);
     };
-    let outcome = session::apply(transaction, shares, proposal)?;
+    let outcome = session::apply(transaction, shares, answers, proposal)?;
     if matches!(outcome.what, Some(outcome::What::Done(_))) {
         transaction.raise_level(command.resulting_level());
     }
@@ -107,8 +112,7 @@ pub fn rehearse(
     let position = ApplyPosition { index: view.index()? + 1, term: 0 };
     let mut transaction = Transaction::begin(view.state(), GroupKind::System, position)?;
     transaction.advance(&Batch { clock, ..Batch::default() });
-    let proposal = Proposal { command: Some(command), ..Proposal::default() };
-    let outcome = session::apply(&mut transaction, &mut EntryShares::default(), &proposal)?.what;
+    let outcome = session::execute(&mut transaction, &command)?.what;
     let Some(outcome::What::Rejection(rejection)) = outcome else { return Ok(None) };
     Ok(Some(rejection))
 }

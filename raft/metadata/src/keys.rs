@@ -54,7 +54,7 @@ pub use accounts::people::{
 pub use accounts::sign_in::{FactorsKey, OidcKey, SignInRulesKey};
 pub use accounts::token::{TokenByIdKey, TokenByUserKey, TokenExpiryKey, TokenKey};
 pub use accounts::user::{UserByLoginKey, UserKey};
-pub use answer::AnswerKey;
+pub use answer::{AnswerKey, AnswerPageKey};
 pub use audit::AuditKey;
 pub use buckets::bucket::{FormerRowsKey, KeptKey, NullVersionKey, RootRulesKey};
 pub use buckets::hold::HoldKey;
@@ -291,6 +291,7 @@ pub(crate) enum LaterKind {
     FormerRows = 246,
     Hold = 247,
     NullVersion = 248,
+    AnswerPage = 249,
 }
 
 /// A typed key, which defines its encoding, its column family and the type of its value.

@@ -8,6 +8,7 @@
 //! - While a session is open, every outcome that its sender still awaits is retained.
 //! - A proposal for an unknown session never opens that session implicitly.
 
+use super::answers::KeptAnswers;
 use super::audit::AuditedState;
 use super::entry_shares::EntryShares;
 use super::{audit, audit_pace, pace};
@@ -21,12 +22,13 @@ use crate::state::{idempotent, limits};
 use crate::store::StateError;
 use crate::wire::meta::v1::command::What as CommandKind;
 use crate::wire::meta::v1::outcome::What;
-use crate::wire::meta::v1::{Command, Outcome, Proposal, SessionRecord};
+use crate::wire::meta::v1::{Command, Outcome, Proposal};
 
 /// Applies a proposal at most once. A retry returns the stored outcome.
 pub(super) fn apply(
     transaction: &mut Transaction<'_>,
     shares: &mut EntryShares,
+    answers: &mut KeptAnswers,
     proposal: &Proposal,
 ) -> Result<Outcome, StateError> {
     let empty = Command::default();
@@ -38,7 +40,14 @@ pub(super) fn apply(
     let Some(mut session) = transaction.get(&key)? else {
         return Ok(outcome(transaction, What::SessionExpired(true)));
     };
-    forget_answered(transaction, proposal, &mut session);
+    answers.adopt(transaction, &key, &mut session)?;
+    if proposal.lowest_unanswered > session.lowest_unanswered {
+        // The sender has received these outcomes. None is kept beyond the window.
+        let window_end = session.lowest_unanswered.saturating_add(limits::SESSION_WINDOW);
+        let received = session.lowest_unanswered..proposal.lowest_unanswered.min(window_end);
+        answers.forget(transaction, &key, &session, received)?;
+        session.lowest_unanswered = proposal.lowest_unanswered;
+    }
     session.used_at = transaction.stamp();
     transaction.put(&key, &session);
     transaction.keep();
@@ -46,7 +55,7 @@ pub(super) fn apply(
         return Ok(outcome(transaction, What::GivenUp(true)));
     }
     let kept = AnswerKey { session: proposal.session, number: proposal.number };
-    if let Some(answer) = transaction.get(&kept)? {
+    if let Some(answer) = answers.find(transaction, &session, &kept)? {
         return Ok(answer);
     }
     if proposal.number - session.lowest_unanswered >= limits::SESSION_WINDOW {
@@ -61,7 +70,7 @@ pub(super) fn apply(
     };
     // If the command has closed its own session, no retry can read the outcome, so do not store it.
     if transaction.get(&key)?.is_some() {
-        transaction.put(&kept, &answer);
+        answers.keep(transaction, &session, &kept, &answer)?;
     }
     if let Some(account) = account {
         shares.charge(account, transaction.entry_reads() - reads_before);
@@ -69,28 +78,11 @@ pub(super) fn apply(
     Ok(answer)
 }
 
-fn forget_answered(
-    transaction: &mut Transaction<'_>,
-    proposal: &Proposal,
-    session: &mut SessionRecord,
-) {
-    if proposal.lowest_unanswered <= session.lowest_unanswered {
-        return;
-    }
-    // Delete the outcomes that the sender has now received. At most `SESSION_WINDOW` are stored, so
-    // delete them by key. A scan would have to skip the tombstones of all outcomes that were
-    // deleted earlier.
-    let last = proposal
-        .lowest_unanswered
-        .min(session.lowest_unanswered.saturating_add(limits::SESSION_WINDOW));
-    for number in session.lowest_unanswered..last {
-        transaction.delete(&AnswerKey { session: proposal.session, number });
-    }
-    session.lowest_unanswered = proposal.lowest_unanswered;
-}
-
 /// Runs a command atomically, rolling it back if it is rejected, and audits the outcome.
-fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outcome, StateError> {
+pub(super) fn execute(
+    transaction: &mut Transaction<'_>,
+    command: &Command,
+) -> Result<Outcome, StateError> {
     transaction.keep();
     let totals = transaction.totals();
     transaction.set_caller(command)?;

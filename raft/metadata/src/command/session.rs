@@ -2,7 +2,7 @@
 
 use skep_placement::ids::NodeId;
 
-use crate::keys::{AnswerKey, Counter, NodeKey, SessionKey};
+use crate::keys::{AnswerKey, AnswerPageKey, Counter, NodeKey, SessionKey, StateKey};
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{GroupKind, limits, read};
@@ -36,6 +36,7 @@ pub(super) fn open(transaction: &mut Transaction<'_>, open: &OpenSession) -> Res
         opened_at: stamp,
         used_at: stamp,
         lowest_unanswered: 1,
+        has_pages: false,
     };
     transaction.put(&SessionKey { session }, &record);
     Ok(What::SessionOpened(SessionOpened { session }))
@@ -54,26 +55,30 @@ pub(super) fn close(
         |session: &SessionRecord| transaction.stamp().saturating_sub(session.used_at) >= unused;
     let sessions = read::rows::<SessionKey>(transaction.state(), &[], Direction::Forward);
     let sessions = sessions.filter(|row| row.as_ref().map_or(true, |(_, session)| ended(session)));
-    let sessions = sessions
-        .map(|row| row.map(|(key, _)| key))
-        .collect::<Result<Vec<SessionKey>, StateError>>()?;
+    let sessions = sessions.collect::<Result<Vec<_>, StateError>>()?;
     let (mut rows, mut closed) = (0, 0);
-    for key in sessions {
+    for (key, session) in sessions {
         if rows >= limits::ROWS_DELETED_MAX {
             break;
         }
-        let answers =
-            read::rows::<AnswerKey>(transaction.state(), &[&key.session], Direction::Forward);
-        for answer in answers
-            .map(|row| row.map(|(key, _)| key))
-            .collect::<Result<Vec<AnswerKey>, StateError>>()?
-        {
-            transaction.delete(&answer);
-            rows += 1;
+        rows += delete_rows::<AnswerKey>(transaction, &key)?;
+        if session.has_pages {
+            rows += delete_rows::<AnswerPageKey>(transaction, &key)?;
         }
         transaction.delete(&key);
         rows += 1;
         closed += 1;
     }
     Ok(What::Done(Done { count: closed, ..Done::default() }))
+}
+
+/// Deletes a session's rows of one kind, and returns their number.
+fn delete_rows<K: StateKey>(
+    transaction: &mut Transaction<'_>,
+    of: &SessionKey,
+) -> Result<u64, StateError> {
+    let rows = read::rows::<K>(transaction.state(), &[&of.session], Direction::Forward);
+    let keys = rows.map(|row| row.map(|(key, _)| key)).collect::<Result<Vec<K>, StateError>>()?;
+    keys.iter().for_each(|key| transaction.delete(key));
+    Ok(keys.len() as u64)
 }

@@ -361,3 +361,8 @@ fn the_keys_of_buckets_are_frozen() {
     assert_eq!(hex(&NullVersionKey { root, key: key.clone() }), format!("f8{id}6b00"));
     assert_eq!(hex(&FormerRowsKey { root, key, id: 2 }), format!("f6{id}6b000000000000000002"));
 }
+
+#[test]
+fn the_key_of_a_page_of_answers_is_frozen() {
+    assert_eq!(hex(&AnswerPageKey { session: 1, page: 2 }), "f900000000000000010000000000000002");
+}

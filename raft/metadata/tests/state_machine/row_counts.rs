@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use skep_metadata::apply::apply_batch;
-use skep_metadata::keys::KeyKind;
+use skep_metadata::keys::{AnswerPageKey, KeyKind, StateKey};
 use skep_metadata::level::Level;
 use skep_metadata::state::ApplyPosition;
 use skep_metadata::store::{Direction, Family, ReadState, Rows, StateError};
@@ -58,6 +58,9 @@ fn listed(kinds: impl Iterator<Item = u8>) -> String {
         [K::RootWithin, K::PruneDue, K::TimeGaps, K::Pause, K::AuditPause, K::Room, K::Signal],
     ];
     let name = |number: u8| {
+        if number == AnswerPageKey::NUMBER {
+            return "AnswerPage".to_owned();
+        }
         let kind = known.as_flattened().iter().find(|kind| kind.number() == number);
         kind.map_or_else(|| number.to_string(), |kind| format!("{kind:?}"))
     };

@@ -1,13 +1,17 @@
 //! Tests exactly-once semantics: the rules of the `sessions` model, against the real code.
 
 use super::group::{Group, id, path, tree};
+use proptest::collection::vec;
+use proptest::prelude::{any, prop_assert_eq, proptest};
 use skep_metadata::apply::{ApplyError, apply_batch};
+use skep_metadata::keys::{AnswerKey, AnswerPageKey, StateKey};
+use skep_metadata::level::Level;
 use skep_metadata::state::{ApplyPosition, GroupKind};
 use skep_metadata::store::{Changes, MemoryStore, StateStore};
 use skep_metadata::wire::meta::v1::outcome::What;
 use skep_metadata::wire::meta::v1::{
-    Batch, CloseSessions, Command, CreateFolder, OpenSession, Outcome, Proposal, RejectionCode,
-    command, query, tree_command,
+    Batch, BatchStep, CloseSessions, Command, CreateFolder, OpenSession, Outcome, Proposal,
+    RejectionCode, TreeBatch, TreeCommand, batch_step, command, query, tree_command,
 };
 use skep_placement::ids::DatasourceId;
 
@@ -226,4 +230,96 @@ fn an_empty_proposal_is_invalid() {
     let outcome = group.batch(vec![Proposal::default()]).remove(0);
     assert!(matches!(outcome.what, Some(What::Rejection(rejection))
             if rejection.code == i32::from(RejectionCode::Invalid)));
+}
+
+/// Counts the rows that hold outcomes: those of single ones, and the pages.
+fn answer_rows(group: &Group) -> [usize; 2] {
+    let rows = group.rows();
+    [AnswerKey::NUMBER, AnswerPageKey::NUMBER]
+        .map(|kind| rows.iter().filter(|(_, key, _)| key[0] == kind).count())
+}
+
+#[test]
+fn the_commands_of_an_entry_share_pages_until_their_outcomes_are_acknowledged() {
+    let mut group = Group::datasource_at(Level::FOUR);
+    let session = open(&mut group);
+    let entry = || (1..=40).map(|number| make(session, number, 1)).collect::<Vec<_>>();
+    let first = group.batch(entry());
+    assert_eq!(answer_rows(&group), [0, 3]);
+    assert_eq!(group.batch(entry()), first);
+    send(&mut group, session, 41, 41);
+    assert_eq!((answer_rows(&group), folders(&group)), ([0, 1], 41));
+}
+
+#[test]
+fn outcomes_from_before_the_rise_are_kept_and_later_discarded() {
+    let mut group = Group::datasource_at(Level::THREE);
+    let session = open(&mut group);
+    let first = send(&mut group, session, 20, 1);
+    group.rise_to(Level::FOUR);
+    assert_eq!(send(&mut group, session, 20, 1), first);
+    assert_eq!(answer_rows(&group), [1, 1]);
+    send(&mut group, session, 40, 21);
+    assert_eq!(answer_rows(&group), [0, 1]);
+}
+
+#[test]
+fn a_long_outcome_gets_a_row_of_its_own() {
+    let mut group = Group::datasource_at(Level::FOUR);
+    let session = open(&mut group);
+    let step = |number| match make(0, number, 0).command.unwrap().what {
+        Some(command::What::Tree(TreeCommand {
+            what: Some(tree_command::What::CreateFolder(folder)),
+        })) => BatchStep { what: Some(batch_step::What::CreateFolder(folder)) },
+        other => panic!("{other:?}"),
+    };
+    let steps = TreeBatch { steps: (100..130).map(step).collect() };
+    let what = Some(tree(tree_command::What::Batch(steps)));
+    let long =
+        Proposal { command: Some(Command { what, ..Command::default() }), ..make(session, 1, 1) };
+    let first = group.batch(vec![long.clone()]);
+    assert!(is_done(&first[0]), "{first:?}");
+    assert_eq!(answer_rows(&group), [1, 1]);
+    assert_eq!(group.batch(vec![long]), first);
+    send(&mut group, session, 2, 2);
+    assert_eq!(answer_rows(&group), [0, 1]);
+}
+
+#[test]
+fn a_closed_session_leaves_no_page() {
+    let mut group = Group::datasource_at(Level::FOUR);
+    let session = open(&mut group);
+    send(&mut group, session, 1, 1);
+    group.clock += 2_000_000;
+    group.run(command::What::CloseSessions(CloseSessions { unused_seconds: 1 })).unwrap();
+    assert_eq!(answer_rows(&group), [0, 0]);
+}
+
+proptest! {
+    /// Numbers come twice, late and out of order, and the level rises in between.
+    #[test]
+    fn pages_answer_like_single_rows(
+        entries in vec(vec((0..40_u64, any::<bool>()), 1..6), 1..20),
+        rise in 0..20_usize,
+    ) {
+        let [single, paged] = [Level::THREE, Level::FOUR].map(|level| {
+            let mut group = Group::datasource_at(Level::THREE);
+            let session = open(&mut group);
+            let mut lowest = 5;
+            let mut seen = Vec::new();
+            for (index, entry) in entries.iter().enumerate() {
+                if index == rise {
+                    group.rise_to(level);
+                }
+                let proposals = entry.iter().map(|(offset, acknowledges)| {
+                    lowest += u64::from(*acknowledges) * (offset % 7);
+                    make(session, lowest + offset - 4, lowest)
+                });
+                let outcomes = group.batch(proposals.collect());
+                seen.extend(outcomes.iter().map(|it| (it.stamp, it.index, is_done(it))));
+            }
+            (seen, folders(&group))
+        });
+        prop_assert_eq!(single, paged);
+    }
 }
