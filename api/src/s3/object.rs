@@ -1,6 +1,7 @@
 //! Presents a file's version or a folder as an object.
 
 use futures_util::stream;
+use http::Method;
 use skep_metadata::wire::meta::v1::{CurrentRecord, PartRecord, VersionProperties, VersionRecord};
 
 use super::Address;
@@ -33,8 +34,13 @@ pub(super) struct StoredObject {
 impl StoredObject {
     /// Opens the object that a request names.
     pub(super) async fn of(call: &Call) -> S3Result<Self> {
-        let (offset, length) = prefetch_range(parse_range(&call.headers));
-        let request = OpenRequest { version: call.version()?, offset, length };
+        let version = call.version()?;
+        let request = if call.method == Method::HEAD {
+            OpenRequest::without_content(version)
+        } else {
+            let (offset, length) = prefetch_range(parse_range(&call.headers));
+            OpenRequest { version, offset, length }
+        };
         Self::open(&call.caller, &call.address, request).await
     }
 

@@ -31,6 +31,13 @@ pub struct OpenRequest {
     pub length: u64,
 }
 
+impl OpenRequest {
+    /// Opens a version at an offset that no file has, so that nothing of its content is fetched.
+    pub(crate) fn without_content(version: Option<VersionId>) -> Self {
+        Self { version, offset: u64::MAX, length: 0 }
+    }
+}
+
 /// A file that is open for reading.
 #[derive(Debug)]
 pub struct OpenFile {

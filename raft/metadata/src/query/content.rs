@@ -31,6 +31,9 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
         ContentId(query.content)
     };
     answer.content = content.0;
+    if query.content == 0 && query.offset == u64::MAX {
+        return Ok(Found::Content(answer));
+    }
     // An upload is not readable before its commit. A condemned content stays readable until it is
     // collected.
     let mut record = match read::get(state, &ContentKey { content })? {

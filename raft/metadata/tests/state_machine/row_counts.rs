@@ -177,3 +177,21 @@ fn a_first_version_is_found_without_a_row_by_id() {
     assert_eq!(found.inlined, b"1"[..]);
     group.check();
 }
+
+#[test]
+fn a_version_is_described_without_reading_its_content() {
+    let mut group = Group::datasource_at(Level::NEWEST);
+    group.put("/f", b"1").unwrap();
+    let content_reads = |offset| {
+        let state = group.store.snapshot();
+        let state = WatchedState { state, looked_up: Mutex::default(), scans: Mutex::default() };
+        let asked = ContentQuery { path: path("/f"), offset, ..ContentQuery::default() };
+        let asked = Query { what: Some(query::What::Content(asked)), reach: None };
+        let found = skep_metadata::query::answer(&state, group.kind, &asked).unwrap().what;
+        let Some(answer::What::Content(found)) = found else { panic!("{found:?}") };
+        assert_eq!(found.version.unwrap().size, 1);
+        let kinds = [KeyKind::Content, KeyKind::Inline].map(KeyKind::number);
+        state.looked_up.into_inner().unwrap().iter().filter(|key| kinds.contains(&key[0])).count()
+    };
+    assert_eq!([0, u64::MAX].map(content_reads), [2, 0]);
+}
