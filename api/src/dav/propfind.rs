@@ -14,6 +14,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use futures_util::future::{OptionFuture, join};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
@@ -155,19 +156,17 @@ pub(super) async fn propfind(
     let caller = continued.as_ref().unwrap_or(caller);
     let with_meta =
         writer.selection.needs_dead_properties() || writer.has(LiveProperty::CreationDate);
-    let folder =
-        if writer.depth.has_members() { open_folder(caller, path, with_meta).await? } else { None };
-    let entry = match &folder {
-        Some(folder) => folder.folder.clone(),
-        None => {
-            let proof = caller.at::<ReadTree>(path)?.browsing();
-            caller.service().stat(proof, StatRequest { with_meta }, caller.context()).await?
-        }
-    };
-    let is_readable = entry.rights.is_none_or(|rights| rights & bits::READ != 0);
+    let has_members = writer.depth.has_members();
     let has_values = writer.selection != PropertySelection::Names;
-    if writer.has(LiveProperty::LockDiscovery) && is_readable && has_values {
-        writer.locks = locks(caller, path, folder.is_some()).await?;
+    let wants_locks = writer.has(LiveProperty::LockDiscovery) && has_values;
+    // A node without a replica needs a round trip for each of the two, so it asks for both at once.
+    let locking =
+        OptionFuture::from(wants_locks.then(|| Box::pin(locks(caller, path, has_members))));
+    let (found, locks) = join(open_entry(caller, path, has_members, with_meta), locking).await;
+    let (entry, folder) = found?;
+    let is_readable = entry.rights.is_none_or(|rights| rights & bits::READ != 0);
+    if let Some(locks) = locks.filter(|_| is_readable) {
+        writer.locks = locks?;
     }
     let itself = writer.listed(caller, path, entry).await?;
     let mut size = caller.service().collected_size().for_listing();
@@ -232,6 +231,20 @@ fn refuse_infinity() -> Response {
     let xml = "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:error xmlns:D=\"DAV:\">\
         <D:propfind-finite-depth/></D:error>\n";
     (StatusCode::FORBIDDEN, [(CONTENT_TYPE, "application/xml; charset=utf-8")], xml).into_response()
+}
+
+/// Returns the entry at a path, and its members if it is a folder and they are wanted.
+async fn open_entry(
+    caller: &Caller,
+    path: &UserPath,
+    with_members: bool,
+    with_meta: bool,
+) -> Result<(Entry, Option<FolderReader>), Failure> {
+    if with_members && let Some(folder) = open_folder(caller, path, with_meta).await? {
+        return Ok((folder.folder.clone(), Some(folder)));
+    }
+    let proof = caller.at::<ReadTree>(path)?.browsing();
+    Ok((caller.service().stat(proof, StatRequest { with_meta }, caller.context()).await?, None))
 }
 
 /// Opens a folder for listing. Returns `None` if the path is a file.
