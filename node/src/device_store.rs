@@ -13,7 +13,6 @@ mod aligned;
 mod allocation;
 mod appender;
 mod batch;
-mod cached_read;
 mod candidates;
 mod cipher;
 mod compaction;
@@ -45,6 +44,7 @@ mod stall;
 #[cfg(test)]
 mod tests;
 mod usage;
+mod whole_shard;
 mod writer;
 
 use std::convert::Infallible;
@@ -279,7 +279,8 @@ impl DeviceStore {
         check: BlockCheck,
     ) -> Result<ShardBlocks, ReadError> {
         let is_open = self.queues.read().unwrap_or_else(PoisonError::into_inner).is_some();
-        if is_open && let Some(found) = cached_read::read(&self.shared, key, &blocks, check) {
+        if is_open && let Some(found) = whole_shard::read_cached(&self.shared, key, &blocks, check)
+        {
             return Ok(found);
         }
         self.ask(|answer| ReaderRequest::Read { key, blocks, check, answer }).await

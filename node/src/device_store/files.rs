@@ -35,6 +35,15 @@ pub trait SegmentFile: Send + Sync + fmt::Debug {
         false
     }
 
+    /// Like [`Self::read_cached_at`], but into a new buffer of `length` bytes.
+    fn read_cached_vec_at(&self, length: usize, offset: u64) -> Option<Vec<u8>> {
+        let mut bytes = vec![0; length];
+        self.read_cached_at(&mut [IoSliceMut::new(&mut bytes)], offset).then_some(bytes)
+    }
+
+    /// Asks the kernel to fetch only the bytes that are read.
+    fn disable_read_ahead(&self) {}
+
     /// Writes all of `bytes`. After an error, any part of them may have been written.
     ///
     /// # Errors
@@ -220,6 +229,27 @@ impl SegmentFile for SystemFile {
     fn read_cached_at(&self, parts: &mut [IoSliceMut<'_>], offset: u64) -> bool {
         let length: usize = parts.iter().map(|part| part.len()).sum();
         preadv2(&self.file, parts, offset, ReadWriteFlags::NOWAIT) == Ok(length)
+    }
+
+    #[expect(unsafe_code, reason = "rustix reads with flags only into initialised buffers")]
+    fn read_cached_vec_at(&self, length: usize, offset: u64) -> Option<Vec<u8>> {
+        let mut bytes = Vec::<u8>::with_capacity(length);
+        let room = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: length };
+        let offset = offset.try_into().ok()?;
+        // SAFETY: `room` describes memory that `bytes` owns, and the file is open.
+        let read = unsafe {
+            libc::preadv2(self.file.as_raw_fd(), &raw const room, 1, offset, libc::RWF_NOWAIT)
+        };
+        if usize::try_from(read) != Ok(length) {
+            return None;
+        }
+        // SAFETY: the kernel has just written this many bytes, and they fit.
+        unsafe { bytes.set_len(length) };
+        Some(bytes)
+    }
+
+    fn disable_read_ahead(&self) {
+        let _only_advice = rustix::fs::fadvise(&self.file, 0, None, Advice::Random);
     }
 
     fn write_uncached_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {

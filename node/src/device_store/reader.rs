@@ -9,12 +9,12 @@ use tokio::sync::mpsc;
 use super::errors::{IndexError, ReadError};
 use super::index::IndexEntry;
 use super::limits::LIST_LIMIT_MAX;
-use super::metrics;
 use super::record::{RecordHeader, RecordKind};
 use super::requests::ReaderRequest;
 use super::segment::{RecordBlocks, RecordFault};
 use super::shard::{BlockCheck, ShardBlocks, ShardKey};
 use super::shared::DeviceContext;
+use super::{metrics, whole_shard};
 
 /// The request queue shared by all reader threads.
 pub(super) type ReadQueue = Arc<Mutex<mpsc::Receiver<ReaderRequest>>>;
@@ -68,22 +68,8 @@ pub(super) fn read(
         if blocks.start >= count || blocks.start >= blocks.end {
             return Err(ReadError::OutOfRange { blocks: count });
         }
-        let fault = match read_entry(shared, &entry, blocks, check) {
-            Ok(found) => {
-                shared.count(
-                    &shared.counts.blocks_read,
-                    metrics::SHARD_BLOCKS_READ,
-                    found.checksums.len() as u64,
-                );
-                let RecordBlocks { header, payload, checksums, .. } = found;
-                let payload = Bytes::from(payload);
-                return Ok(ShardBlocks {
-                    header: header.shard,
-                    first_block: blocks.start,
-                    payload,
-                    checksums,
-                });
-            }
+        let fault = match read_blocks(shared, &entry, blocks, check) {
+            Ok(found) => return Ok(found),
             Err(fault) => fault,
         };
         // A concurrent deletion or repair may have punched out the payload. Report damage only if
@@ -98,6 +84,21 @@ pub(super) fn read(
         }
         entry = now;
     }
+}
+
+fn read_blocks(
+    shared: &DeviceContext,
+    entry: &IndexEntry,
+    blocks: &Range<u32>,
+    check: BlockCheck,
+) -> Result<ShardBlocks, RecordFault> {
+    if let Some(whole) = whole_shard::read(shared, entry, blocks, check)? {
+        return Ok(whole);
+    }
+    let RecordBlocks { header, payload, checksums, .. } = read_entry(shared, entry, blocks, check)?;
+    shared.count(&shared.counts.blocks_read, metrics::SHARD_BLOCKS_READ, checksums.len() as u64);
+    let payload = Bytes::from(payload);
+    Ok(ShardBlocks { header: header.shard, first_block: blocks.start, payload, checksums })
 }
 
 fn look_up(shared: &DeviceContext, key: ShardKey) -> Result<Option<IndexEntry>, ReadError> {

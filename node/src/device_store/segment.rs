@@ -192,6 +192,18 @@ pub(super) struct RecordBlocks {
 }
 
 impl Segment {
+    fn new(
+        header: SegmentHeader,
+        file: Arc<dyn SegmentFile>,
+        fingerprint: Option<KeyFingerprint>,
+    ) -> Segment {
+        // The record behind a large one usually belongs to another file, or is a parity shard.
+        if header.class == SegmentClass::Large {
+            file.disable_read_ahead();
+        }
+        Segment { header, file, fingerprint, key: None }
+    }
+
     /// Opens a segment file and reads its header from either copy. Encrypted payloads can be read
     /// only after [`Self::unlock`].
     pub(super) fn open(files: &dyn DeviceFiles, path: &Path) -> Result<Segment, RecordFault> {
@@ -201,7 +213,7 @@ impl Segment {
             let read = file.read_exact_at(&mut copy, at).map_err(missing_is(RecordFault::Segment));
             match read.map(|()| SegmentHeader::decode(&copy)) {
                 Ok(Some((header, fingerprint))) => {
-                    return Ok(Segment { header, file, fingerprint, key: None });
+                    return Ok(Segment::new(header, file, fingerprint));
                 }
                 // Recovery skips a damaged segment, so a transient error must not count as damage.
                 Err(fault) if !fault.is_damage() => return Err(fault),
@@ -242,7 +254,7 @@ impl Segment {
         fail::fail_point!(super::failpoints::SEGMENT_CREATION);
         std::fs::rename(&temporary, folder.join(name))?;
         sync_folder(folder)?;
-        Ok(Segment { header, file, fingerprint, key: key.cloned() })
+        Ok(Segment { key: key.cloned(), ..Segment::new(header, file, fingerprint) })
     }
 
     /// Returns true if the file still has a copy of the header.
