@@ -32,6 +32,7 @@ pub mod metrics;
 mod open_upload;
 mod owned_instances;
 mod range_read;
+mod read_times;
 mod repair_memory;
 mod repair_room;
 mod repairer;
@@ -102,6 +103,7 @@ struct ChunkIoContext {
     background: TaskTracker,
     damages: mpsc::Sender<Damage>,
     times: Times,
+    read_times: read_times::ReadTimes,
     /// Allows only one search for wrong shards (valid checksums, but the wrong bytes) at a time.
     searches: tokio::sync::Mutex<()>,
     repairs: repair_memory::RepairMemory,
@@ -118,7 +120,7 @@ pub struct Times {
     pub unregistered_max: Duration,
     /// The interval at which stored chunks are appended to their upload.
     pub append_after: Duration,
-    /// How long a shard read may take before another shard is requested as a hedge.
+    /// The least time that a shard read may take before another shard is requested as a hedge.
     pub hedge_after: Duration,
     /// How long a content is kept once no version refers to it. Long reads pin their content.
     pub grace: Duration,
@@ -218,6 +220,7 @@ impl Chunks {
             background: TaskTracker::new(),
             damages: options.damages,
             times: options.times,
+            read_times: read_times::ReadTimes::new(options.times.hedge_after),
             searches: tokio::sync::Mutex::default(),
             borrowing: tokio::sync::Mutex::default(),
             repairs: repair_memory::RepairMemory::new(options.budget_bytes),

@@ -115,7 +115,7 @@ pub const QUEUE_RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The number of chunks requested per manifest page.
 pub const MANIFEST_PAGE: u32 = 256;
 
-/// How long a shard read may take before another shard is requested as a hedge.
+/// The least time that a shard read may take before another shard is requested as a hedge.
 pub const HEDGE_AFTER: Duration = Duration::from_millis(250);
 
 /// How long a content is kept once no version refers to it.

@@ -30,6 +30,7 @@ struct ShardReadResult {
     shard: u8,
     device: DeviceId,
     bytes: Range<usize>,
+    requested_at: Instant,
     result: Result<ShardBlocks, TransportError>,
 }
 
@@ -128,7 +129,7 @@ impl<'a> RangeRead<'a> {
             self.begin_data_shards();
         }
         self.asking = AGAIN;
-        let mut hedge_at = Instant::now() + self.shared.times.hedge_after;
+        let mut hedge_at = Instant::now() + self.shared.read_times.hedge_after();
         loop {
             if let Some(bytes) = self.assemble().await {
                 self.report();
@@ -142,7 +143,7 @@ impl<'a> RangeRead<'a> {
                 biased;
                 Some(arrived) = self.asked.next() => self.take(arrived),
                 () = sleep_until(hedge_at) => {
-                    hedge_at = Instant::now() + self.shared.times.hedge_after;
+                    hedge_at = Instant::now() + self.shared.read_times.hedge_after();
                     if self.request_another() {
                         metrics::counter!(HEDGED_READS).increment(1);
                     }
@@ -296,12 +297,13 @@ impl<'a> RangeRead<'a> {
         let transport = Arc::clone(&self.shared.transport);
         let key = ShardKey { instance: self.source.instance, shard };
         let check = self.check;
+        let requested_at = Instant::now();
         self.asked.push(Box::pin(async move {
             let result = match check {
                 BlockCheck::Skip => transport.read_unchecked(device, key, blocks).await,
                 BlockCheck::Verify => transport.read(device, key, blocks).await,
             };
-            ShardReadResult { shard, device, bytes, result }
+            ShardReadResult { shard, device, bytes, requested_at, result }
         }));
         true
     }
@@ -333,7 +335,7 @@ impl<'a> RangeRead<'a> {
     }
 
     fn take(&mut self, arrived: ShardReadResult) {
-        let ShardReadResult { shard, device, bytes, result } = arrived;
+        let ShardReadResult { shard, device, bytes, requested_at, result } = arrived;
         if let Some(place) =
             self.in_flight.iter().position(|(other, asked)| *other == shard && *asked == bytes)
         {
@@ -344,6 +346,7 @@ impl<'a> RangeRead<'a> {
                 self.last_error = format!("device {device} returned too few bytes");
             }
             Ok(blocks) if blocks.header.code == self.source.code => {
+                self.shared.read_times.note(requested_at.elapsed());
                 let begin = usize::try_from(blocks.first_block)
                     .expect("usize has at least 32 bits")
                     * CHECKSUM_BLOCK_LENGTH_BYTES;
