@@ -327,7 +327,9 @@ fn wrong_reference_counts_are_detected() {
         let (key, number) = last::<VersionByIdKey>(group);
         with(&VersionByIdKey { entry: key.entry, version: VersionId([9; 16]) }, &number)
     });
-    assert_detected("has an inconsistent number", without::<VersionByIdKey>);
+    assert_detected("has an inconsistent number", |group| {
+        changed::<VersionByIdKey>(group, |number| *number += 1)
+    });
     assert_detected("version ids for", without::<VersionKey>);
     assert_detected("counts 2, found 1", |group| {
         changed::<ContentKey>(group, |content| content.references += 1)
