@@ -25,6 +25,7 @@ use crate::http_client::{Address, BodyHandling, SendBody};
 use crate::preload::Preload;
 use crate::processes;
 use crate::protocol::{Protocol, ProtocolClient};
+use crate::rivals::LoopbackCertificate;
 use crate::side::Side;
 use crate::work_folder::cluster_folder;
 
@@ -336,6 +337,22 @@ impl BenchCluster {
         self.launch(killed, &[])?;
         self.wait_node_ready(place).await?;
         Ok(begun.elapsed())
+    }
+
+    /// Restarts each node with a certificate for its clients.
+    pub(crate) async fn serve_tls(&mut self, tls: &LoopbackCertificate) -> Result<(), Fault> {
+        let settings = [
+            format!("api.tls_certificate_file={}", tls.certificate_file()),
+            format!("api.tls_key_file={}", tls.key_file()),
+        ];
+        for place in 0..self.file.nodes.len() {
+            let killed = self.kill(place);
+            self.launch(KilledNode { address: tls.secured(&killed.address), ..killed }, &settings)?;
+            self.wait_node_ready(place).await?;
+        }
+        // A node that has just returned may be given no shards for a moment.
+        self.wait_formed(Instant::now()).await?;
+        self.side.wait_serving(2, START_MAX).await.map(drop)
     }
 
     /// Starts a node with settings of the form `section.key=value`.

@@ -1,10 +1,12 @@
 //! The study that measures Skep beside other stores, with three nodes each.
 
+mod certificate;
 mod cluster;
 mod stores;
 mod tables;
 
 use std::path::Path;
+use std::sync::Arc;
 
 use serde::Serialize;
 
@@ -13,33 +15,65 @@ use crate::cluster::BenchCluster;
 use crate::fault::Fault;
 use crate::measure::Summary;
 use crate::results::SKEP;
-use crate::row::{self, Family, Row, Unit};
+use crate::row::{self, Family, Row, Unit, Workload};
 use crate::side::Side;
 use crate::study::Study;
-use crate::workload::{PreparedData, round, s3};
+use crate::workload::{PreparedData, can_drop_page_cache, round, s3};
 use crate::{output, processes};
-pub(crate) use cluster::RivalCluster;
+pub(crate) use certificate::LoopbackCertificate;
+pub(crate) use cluster::{RivalCluster, RivalSetup};
 pub(crate) use stores::Rival;
 
-/// A row, and the multiples of the best rival's rate that Skep aims at.
+/// The end of a row's name if every hop that a store can encrypt has TLS.
+const WITH_TLS: &str = "/tls";
+
+/// A row, and the multiple of the best rival's rate that Skep aims at.
 #[derive(Clone, Copy)]
 struct RivalAim {
     row: &'static str,
     title: &'static str,
-    /// Through WebDAV and REST.
-    native: f64,
-    s3: f64,
+    /// It is `None` where Skep encrypts its own traffic, and some rivals do not.
+    ratio: Option<f64>,
 }
 
-const AIMS: [RivalAim; 7] = [
-    RivalAim { row: "3n/put/4k/c64", title: "4 KiB PUT", native: 4.0, s3: 3.4 },
-    RivalAim { row: "3n/get/4k/c64", title: "4 KiB GET", native: 4.5, s3: 4.0 },
-    RivalAim { row: "3n/stat/c64", title: "stat", native: 2.0, s3: 1.7 },
-    RivalAim { row: "3n/mixed/16k/c64", title: "mixed 16 KiB", native: 1.8, s3: 1.7 },
-    RivalAim { row: "3n/get/1m/c16", title: "1 MiB GET", native: 1.5, s3: 1.5 },
-    RivalAim { row: "3n/put/64m/c16", title: "64 MiB PUT", native: 1.4, s3: 1.1 },
-    RivalAim { row: "3n/get/64m/c16", title: "64 MiB GET", native: 1.2, s3: 1.2 },
+const AIMS: [RivalAim; 12] = [
+    RivalAim { row: "3n/put/4k/c64", title: "4 KiB PUT", ratio: Some(3.5) },
+    RivalAim { row: "3n/get/4k/c64", title: "4 KiB GET", ratio: Some(4.2) },
+    RivalAim { row: "3n/stat/c64", title: "stat", ratio: Some(1.5) },
+    RivalAim { row: "3n/mixed/16k/c64", title: "mixed 16 KiB", ratio: Some(1.9) },
+    RivalAim { row: "3n/get/1m/c16", title: "1 MiB GET", ratio: None },
+    RivalAim { row: "3n/put/64m/c16", title: "64 MiB PUT", ratio: None },
+    RivalAim { row: "3n/get/64m/c16", title: "64 MiB GET", ratio: None },
+    RivalAim { row: "3n/cold-get/64m/c16", title: "64 MiB GET, cold", ratio: None },
+    RivalAim { row: "3n/get/1m/c16/tls", title: "1 MiB GET, TLS", ratio: Some(1.3) },
+    RivalAim { row: "3n/put/64m/c16/tls", title: "64 MiB PUT, TLS", ratio: Some(1.2) },
+    RivalAim { row: "3n/get/64m/c16/tls", title: "64 MiB GET, TLS", ratio: Some(1.0) },
+    RivalAim { row: "3n/cold-get/64m/c16/tls", title: "64 MiB GET, TLS, cold", ratio: Some(1.3) },
 ];
+
+/// A row of the catalogue, under its name in this study.
+struct DuelRow {
+    name: String,
+    row: Row,
+    has_tls: bool,
+}
+
+impl DuelRow {
+    fn named(name: &str) -> Option<Self> {
+        let plain = name.strip_suffix(WITH_TLS).unwrap_or(name);
+        let row = row::all().into_iter().find(|row| row.id() == plain)?;
+        Some(Self { name: name.to_owned(), row, has_tls: plain != name })
+    }
+
+    fn is_cold(&self) -> bool {
+        matches!(self.row.work, Workload::Get { cold: true, .. })
+    }
+
+    /// Each row of large files gets new clusters, which frees the disk.
+    fn shares_clusters_with(&self, next: &Self) -> bool {
+        self.has_tls == next.has_tls && next.row.family != Family::Large && !next.is_cold()
+    }
+}
 
 /// One row, measured on Skep and on one rival in alternating rounds.
 #[derive(Debug, Serialize)]
@@ -64,24 +98,29 @@ pub(crate) async fn study(
     programs: &Path,
     names: &[String],
 ) -> Result<Study, Fault> {
-    let all = row::all();
-    let rows: Vec<&Row> =
-        names.iter().filter_map(|name| all.iter().find(|row| row.id() == *name)).collect();
+    let mut rows: Vec<_> = names.iter().filter_map(|name| DuelRow::named(name)).collect();
+    if rows.iter().any(DuelRow::is_cold) && !can_drop_page_cache() {
+        output::progress("the cold rows are left out, because dropping the page cache needs root");
+        rows.retain(|row| !row.is_cold());
+    }
+    let certificate = Arc::new(LoopbackCertificate::create(&options.dir)?);
     let (mut duels, mut versions, mut failures) = (Vec::new(), Vec::new(), Vec::new());
     for rival in Rival::ALL {
         versions.push(rival.version(programs).await?);
     }
     for rival in Rival::ALL {
-        // Each row of large files gets new clusters, which frees the disk.
-        for rows in rows.chunk_by(|_row, next| next.family != Family::Large) {
+        for rows in rows.chunk_by(DuelRow::shares_clusters_with) {
             let mut stage = None;
             for row in rows {
-                let title = format!("{}: beside {}", row.id(), rival.name());
+                let title = format!("{}: beside {}", row.name, rival.name());
                 output::progress(&title);
                 // A failure may have left a server dead, so the next row gets new clusters too.
                 let mut own = match stage.take() {
                     Some(own) => own,
-                    None => DuelStage::start(options, rival, programs).await?,
+                    None => {
+                        let tls = row.has_tls.then(|| Arc::clone(&certificate));
+                        DuelStage::start(options, rival, programs, tls).await?
+                    }
                 };
                 match duel(options, rival, row, &own.sides, &mut own.data).await {
                     Ok(found) => {
@@ -108,9 +147,18 @@ struct DuelStage {
 }
 
 impl DuelStage {
-    async fn start(options: &RunOptions, rival: Rival, programs: &Path) -> Result<Self, Fault> {
-        let theirs = RivalCluster::start(rival, programs, &options.dir, 3, None).await?;
-        let ours = BenchCluster::start(options.binary()?, SKEP, &options.dir, 3).await?;
+    async fn start(
+        options: &RunOptions,
+        rival: Rival,
+        programs: &Path,
+        tls: Option<Arc<LoopbackCertificate>>,
+    ) -> Result<Self, Fault> {
+        let setup = RivalSetup { nodes: 3, preload: None, tls: tls.clone() };
+        let theirs = RivalCluster::start(rival, programs, &options.dir, setup).await?;
+        let mut ours = BenchCluster::start(options.binary()?, SKEP, &options.dir, 3).await?;
+        if let Some(certificate) = tls {
+            ours.serve_tls(&certificate).await?;
+        }
         let sides = [ours.side(), s3::side_of(&ours.side()).await?.0, theirs.side()?];
         Ok(Self { sides, data: Default::default(), _clusters: (ours, theirs) })
     }
@@ -119,7 +167,7 @@ impl DuelStage {
 async fn duel(
     options: &RunOptions,
     rival: Rival,
-    row: &Row,
+    DuelRow { name, row, .. }: &DuelRow,
     sides: &[Side; 3],
     data: &mut [PreparedData; 2],
 ) -> Result<Duel, Fault> {
@@ -141,7 +189,7 @@ async fn duel(
     else {
         return Err(Fault::new("no round was measured"));
     };
-    Ok(Duel { row: row.id(), unit: row.unit(), rival, skep, skep_s3, theirs })
+    Ok(Duel { row: name.clone(), unit: row.unit(), rival, skep, skep_s3, theirs })
 }
 
 #[cfg(test)]
@@ -149,7 +197,7 @@ mod tests {
     #[test]
     fn every_row_is_in_the_catalogue() {
         for name in super::row_names() {
-            assert!(crate::row::all().iter().any(|row| row.id() == name), "{name}");
+            assert!(super::DuelRow::named(&name).is_some(), "{name}");
         }
     }
 }

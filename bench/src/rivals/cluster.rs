@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use http::Method;
 use tempfile::TempDir;
 
+use super::LoopbackCertificate;
 use super::stores::Rival;
 use crate::child;
 use crate::cluster::free_ports;
@@ -24,6 +25,15 @@ pub(super) const NODES_MAX: u16 = 12;
 const PORTS: u16 = 2 * NODES_MAX;
 const START_MAX: Duration = Duration::from_secs(120);
 
+/// How a rival is to run.
+#[derive(Debug)]
+pub(crate) struct RivalSetup {
+    pub(crate) nodes: u16,
+    pub(crate) preload: Option<Arc<Preload>>,
+    /// The certificate for every hop that the store can encrypt.
+    pub(crate) tls: Option<Arc<LoopbackCertificate>>,
+}
+
 /// A running cluster with a bucket. Dropping it kills all its processes.
 #[derive(Debug)]
 pub(crate) struct RivalCluster {
@@ -33,6 +43,7 @@ pub(crate) struct RivalCluster {
     children: Vec<Child>,
     pub(super) nodes: u16,
     pub(super) preload: Option<Arc<Preload>>,
+    pub(super) tls: Option<Arc<LoopbackCertificate>>,
     /// The first of its ports, which begin with one for S3 on each node.
     pub(super) port: u16,
     pub(super) bucket: S3,
@@ -44,8 +55,7 @@ impl RivalCluster {
         rival: Rival,
         programs: &Path,
         below: &Path,
-        nodes: u16,
-        preload: Option<Arc<Preload>>,
+        RivalSetup { nodes, preload, tls }: RivalSetup,
     ) -> Result<Self, Fault> {
         let random = rand::random::<u128>;
         let bucket = S3 {
@@ -57,8 +67,17 @@ impl RivalCluster {
         };
         let (folder, port) = (cluster_folder(below)?, free_ports(PORTS)?);
         let program = programs.join(rival.program());
-        let mut cluster =
-            Self { rival, program, folder, children: Vec::new(), nodes, preload, port, bucket };
+        let mut cluster = Self {
+            rival,
+            program,
+            folder,
+            children: Vec::new(),
+            nodes,
+            preload,
+            tls,
+            port,
+            bucket,
+        };
         if let Err(fault) = cluster.serve().await {
             let log = fs::read_to_string(cluster.path("log")).unwrap_or_default();
             let last = log.lines().next_back().unwrap_or_default();
@@ -89,7 +108,11 @@ impl RivalCluster {
 
     pub(crate) fn side(&self) -> Result<Side, Fault> {
         let name = self.rival.name();
-        let addresses = (0..self.nodes).map(|node| Address::on_loopback(name, self.port + node));
+        let tls = self.tls.as_ref().filter(|_| self.rival.serves_tls());
+        let addresses = (0..self.nodes).map(|node| {
+            let plain = Address::on_loopback(name, self.port + node)?;
+            Ok::<_, Fault>(tls.map(|tls| tls.secured(&plain)).unwrap_or(plain))
+        });
         Ok(Side {
             name: name.to_owned(),
             client: Arc::new(ProtocolClient::new(Protocol::S3(self.bucket.clone()))),

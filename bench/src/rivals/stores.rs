@@ -5,6 +5,7 @@ use std::path::Path;
 use serde::Serialize;
 use serde_json::json;
 
+use super::LoopbackCertificate;
 use super::cluster::{NODES_MAX, RivalCluster};
 use crate::child;
 use crate::fault::Fault;
@@ -45,6 +46,11 @@ impl Rival {
         }
     }
 
+    /// Returns true if the store itself can offer TLS to clients. Garage leaves that to a proxy.
+    pub(super) fn serves_tls(self) -> bool {
+        self != Self::Garage
+    }
+
     /// Returns the version as the program states it.
     pub(super) async fn version(self, programs: &Path) -> Result<String, Fault> {
         let (question, word) = match self {
@@ -68,9 +74,11 @@ impl Rival {
 fn launch_minio(cluster: &mut RivalCluster) -> Result<(), Fault> {
     let (S3 { access_key, secret_key, .. }, port) = (cluster.bucket.clone(), cluster.port);
     let address = |node: u16| format!("127.0.0.1:{}", port + node);
-    let drives: Vec<_> = (0..cluster.nodes)
-        .map(|node| format!("http://{}{}", address(node), cluster.path(&node.to_string())))
-        .collect();
+    let scheme = if cluster.tls.is_some() { "https" } else { "http" };
+    let certificates = cluster.tls.iter().map(|tls| format!("--certs-dir={}", tls.folder()));
+    let drives = (0..cluster.nodes)
+        .map(|node| format!("{scheme}://{}{}", address(node), cluster.path(&node.to_string())));
+    let paths: Vec<_> = certificates.chain(drives).collect();
     for address in (0..cluster.nodes).map(address) {
         let environment = [
             ("MINIO_ROOT_USER", access_key.as_str()),
@@ -82,7 +90,7 @@ fn launch_minio(cluster: &mut RivalCluster) -> Result<(), Fault> {
             ("MINIO_ROOTDRIVE_THRESHOLD_SIZE", "1MiB"),
             ("_MINIO_SERVER_LOCAL", &address),
         ];
-        cluster.spawn(&format!("server --address {address}"), &drives, &environment)?;
+        cluster.spawn(&format!("server --address {address}"), &paths, &environment)?;
     }
     Ok(())
 }
@@ -90,6 +98,16 @@ fn launch_minio(cluster: &mut RivalCluster) -> Result<(), Fault> {
 fn launch_seaweedfs(cluster: &mut RivalCluster) -> Result<(), Fault> {
     // Each server has a second port, for gRPC.
     let first = cluster.port;
+    // It looks for its `security.toml` below the home folder.
+    let home = cluster.path("");
+    let environment = [("HOME", home.as_str())];
+    let mut for_clients = Vec::new();
+    if let Some(tls) = &cluster.tls {
+        cluster.create_folder(".seaweedfs")?;
+        cluster.write(".seaweedfs/security.toml", &seaweedfs_security(tls))?;
+        for_clients.push(format!("-cert.file={}", tls.certificate_file()));
+        for_clients.push(format!("-key.file={}", tls.key_file()));
+    }
     let listen = |place: u16| {
         format!("-ip.bind=127.0.0.1 -port={} -port.grpc={}", first + place, first + place + 10)
     };
@@ -100,21 +118,33 @@ fn launch_seaweedfs(cluster: &mut RivalCluster) -> Result<(), Fault> {
          -volumeSizeLimitMB=2000 -mdir",
         listen(6)
     );
-    cluster.spawn(&line, &[cluster.create_folder("master")?], &[])?;
+    cluster.spawn(&line, &[cluster.create_folder("master")?], &environment)?;
     let line = format!("filer -ip=127.0.0.1 {} -master={master} -defaultStoreDir", listen(7));
-    cluster.spawn(&line, &[cluster.create_folder("filer")?], &[])?;
+    cluster.spawn(&line, &[cluster.create_folder("filer")?], &environment)?;
     let S3 { access_key, secret_key, .. } = &cluster.bucket;
     let key = json!({"accessKey": access_key, "secretKey": secret_key});
     let identity = json!({"name": "bench", "credentials": [key], "actions": ["Admin"]});
-    let config = [cluster.write("s3.json", &json!({"identities": [identity]}).to_string())?];
+    let config = cluster.write("s3.json", &json!({"identities": [identity]}).to_string())?;
+    let config = [vec![config], for_clients].concat();
     for node in 0..cluster.nodes {
         let volume = listen(3 + node);
         let line = format!("volume -ip=127.0.0.1 {volume} -master={master} -max=40 -dir");
-        cluster.spawn(&line, &[cluster.create_folder(&node.to_string())?], &[])?;
+        cluster.spawn(&line, &[cluster.create_folder(&node.to_string())?], &environment)?;
         let line = format!("s3 {} -port.iceberg=0 -filer={filer} -config", listen(node));
-        cluster.spawn(&line, &config, &[])?;
+        cluster.spawn(&line, &config, &environment)?;
     }
     Ok(())
+}
+
+/// Returns the settings with which SeaweedFS encrypts its gRPC, and the HTTP that carries contents.
+fn seaweedfs_security(tls: &LoopbackCertificate) -> String {
+    let authority = format!("ca = '{}'\n", tls.authority_file());
+    let pair = format!("cert = '{}'\nkey = '{}'\n", tls.certificate_file(), tls.key_file());
+    let grpc =
+        ["master", "volume", "filer", "s3", "client"].map(|it| format!("[grpc.{it}]\n{pair}"));
+    let https = ["master", "volume", "filer"].map(|it| format!("[https.{it}]\n{pair}"));
+    let client = format!("[https.client]\nenabled = true\n{pair}{authority}");
+    format!("[grpc]\n{authority}{}{}{client}", grpc.concat(), https.concat())
 }
 
 async fn launch_garage(cluster: &mut RivalCluster) -> Result<(), Fault> {

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::stores::Rival;
-use super::{AIMS, Duel, RivalAim};
+use super::{AIMS, Duel};
 use crate::measure::Summary;
 use crate::study::{RatioPlot, Study, StudyTable, verdict};
 use crate::table::rate_with_spread;
@@ -11,17 +11,17 @@ use crate::table::rate_with_spread;
 /// Skep's rate in one row as a multiple of each rival's.
 struct RowRatios {
     row: &'static str,
-    aim: f64,
+    aim: Option<f64>,
     ratios: Vec<f64>,
 }
 
 pub(super) fn study(duels: &[Duel], versions: &[String], failures: Vec<String>) -> Study {
-    let native = ratios(duels, |duel| &duel.skep, |aim| aim.native);
+    let native = ratios(duels, |duel| &duel.skep);
     Study {
         name: "Rivals",
         tables: vec![
             judged("Skep through WebDAV and REST, the rivals through S3", &native),
-            judged("S3 on both sides", &ratios(duels, |duel| &duel.skep_s3, |aim| aim.s3)),
+            judged("S3 on both sides", &ratios(duels, |duel| &duel.skep_s3)),
             promises(versions),
             rates(duels),
         ],
@@ -36,15 +36,11 @@ pub(super) fn study(duels: &[Duel], versions: &[String], failures: Vec<String>) 
     }
 }
 
-fn ratios(
-    duels: &[Duel],
-    ours: fn(&Duel) -> &Summary,
-    aim_of: fn(RivalAim) -> f64,
-) -> Vec<RowRatios> {
+fn ratios(duels: &[Duel], ours: fn(&Duel) -> &Summary) -> Vec<RowRatios> {
     let rows = AIMS.into_iter().map(|aim| {
         let duels = duels.iter().filter(|duel| duel.row == aim.row);
         let ratios = duels.map(|duel| ours(duel).rate / duel.theirs.rate).collect();
-        RowRatios { row: aim.title, aim: aim_of(aim), ratios }
+        RowRatios { row: aim.title, aim: aim.ratio, ratios }
     });
     // An aim can be judged only against all rivals.
     rows.filter(|found| found.ratios.len() == Rival::ALL.len()).collect()
@@ -54,7 +50,8 @@ fn judged(title: &'static str, rows: &[RowRatios]) -> StudyTable {
     let line = |RowRatios { row, aim, ratios }: &RowRatios| {
         let mut line = vec![(*row).to_owned()];
         line.extend(ratios.iter().map(|ratio| format!("{ratio:.2}")));
-        line.push(format!("≥ {aim} {}", verdict(ratios.iter().all(|ratio| ratio >= aim))));
+        let judged = |aim| format!("≥ {aim} {}", verdict(ratios.iter().all(|it| *it >= aim)));
+        line.push(aim.map(judged).unwrap_or_default());
         line
     };
     StudyTable {
@@ -74,7 +71,8 @@ fn promises(versions: &[String]) -> StudyTable {
     StudyTable {
         title: "What each store does",
         legend: "Whether a store, as it is set up here, syncs a write before it answers, and \
-                 encrypts the traffic\nbetween its nodes. All clients use plain HTTP.",
+                 encrypts the traffic\nbetween its nodes. Clients use plain HTTP. In the rows with \
+                 TLS, all stores encrypt every hop,\nexcept that Garage cannot serve TLS to clients.",
         header: vec!["store", "redundancy", "syncs", "encrypts"],
         lines,
     }
@@ -100,7 +98,7 @@ mod tests {
 
     #[test]
     fn an_aim_is_met_only_against_the_best_rival() {
-        let row = |lowest| RowRatios { row: "r", aim: 1.3, ratios: vec![3.0, lowest, 2.0] };
+        let row = |lowest| RowRatios { row: "r", aim: Some(1.3), ratios: vec![3.0, lowest, 2.0] };
         let lines = judged("", &[row(1.3), row(1.2)]).lines;
         assert_eq!([&lines[0][4], &lines[1][4]], ["≥ 1.3 met", "≥ 1.3 MISSED"]);
     }

@@ -14,7 +14,7 @@ use crate::cluster::BenchCluster;
 use crate::fault::Fault;
 use crate::preload::Preload;
 use crate::protocol::Operation;
-use crate::rivals::{Rival, RivalCluster};
+use crate::rivals::{Rival, RivalCluster, RivalSetup};
 use crate::side::Side;
 
 /// The time in which all nodes of a rival learn of new buckets.
@@ -77,8 +77,13 @@ impl ScaleSubject {
             // Go reads the clock without the C library.
             Rival::Minio | Rival::Seaweedfs => None,
         };
-        let cluster =
-            RivalCluster::start(rival, programs, &options.dir, nodes, preload.clone()).await?;
+        let cluster = RivalCluster::start(
+            rival,
+            programs,
+            &options.dir,
+            RivalSetup { nodes, preload: preload.clone(), tls: None },
+        )
+        .await?;
         let side = cluster.side()?;
         let mut users = Vec::new();
         for number in 0..USERS {
