@@ -8,7 +8,7 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use skep_metadata::state::rights::{bits, scoped_ids};
 use skep_metadata::wire::meta::v1::{
-    Entry, LockKind, LockRecord, Precondition, RemoveLock, SetLock, tree_command,
+    Entry, LockKind, LockRecord, Precondition, RemoveLock, SetLock, VersionRecord, tree_command,
 };
 use skep_placement::ids::EntryId;
 
@@ -117,10 +117,13 @@ impl Document {
         Precondition { entry: id_bytes(self.id.0), ..Precondition::default() }
     }
 
-    /// Returns true if rights and policies allow a save. A versioned bucket allows none.
+    /// Returns true if rights, policies and locks allow a save. A versioned bucket allows none.
     pub(crate) async fn may_write(&self) -> Result<bool, Failure> {
         let Some(caller) = if_allowed(self.uploader())? else { return Ok(false) };
         if !caller.may::<WriteContent>(&self.place) || self.current().await?.object_id().is_some() {
+            return Ok(false);
+        }
+        if self.locks().await?.iter().any(|lock| lock.kind() != LockKind::Editor) {
             return Ok(false);
         }
         let mut proof = caller.authorize::<ReadTree, _>(self.place.clone())?;
@@ -158,12 +161,29 @@ impl Document {
 
     /// Returns the editor's lock or, if there is none, another one that keeps the editor out.
     pub(crate) async fn lock(&self) -> Result<Option<LockRecord>, Failure> {
+        Ok(self.locks().await?.into_iter().max_by_key(|lock| lock.kind() == LockKind::Editor))
+    }
+
+    /// Returns true if a version is the work of the editor that still holds the lock `name`. The
+    /// versions of a conflict have descriptions, and the newest is somebody else's work.
+    pub(crate) async fn is_saved_under(
+        &self,
+        name: &str,
+        version: &VersionRecord,
+    ) -> Result<bool, Failure> {
+        let held = self.lock().await?.filter(|lock| !name.is_empty() && lock.editor_name == name);
+        let is_later = held.is_some_and(|lock| lock.taken_at < version.created_at);
+        Ok(is_later && version.description.is_empty())
+    }
+
+    /// Returns the locks on the file, except the person's own content lock.
+    async fn locks(&self) -> Result<Vec<LockRecord>, Failure> {
         let caller = self.caller.continued();
         let proof = caller.authorize(self.place.clone())?;
         let seen = caller.service().locks_of(proof, LocksBelow::None, caller.context()).await?;
         let locks =
             seen.locks.into_iter().filter(|it| !it.own || it.lock.kind() != LockKind::Content);
-        Ok(locks.map(|it| it.lock).max_by_key(|lock| lock.kind() == LockKind::Editor))
+        Ok(locks.map(|it| it.lock).collect())
     }
 }
 

@@ -27,7 +27,7 @@ pub(super) async fn answer(
 ) -> Result<Response, Failure> {
     let caller = document.uploader()?;
     let lock = header(headers, LOCK);
-    let save = EditorSave {
+    let mut save = EditorSave {
         lock: lock.to_owned(),
         based_at: match extension(headers, "timestamp") {
             "" => 0,
@@ -38,8 +38,14 @@ pub(super) async fn answer(
     };
     let mut upload = DescribedUpload::of(headers)?;
     upload.request.condition = Some(document.same_file());
-    upload.editor = Some(Box::new(save.clone()));
     let before = document.current().await?.version;
+    // An editor that has missed the answer to a save keeps sending the time from before it.
+    if ![0, before.created_at].contains(&save.based_at)
+        && document.is_saved_under(lock, &before).await?
+    {
+        save.based_at = before.created_at;
+    }
+    upload.editor = Some(Box::new(save.clone()));
     let (version, stamp) = match upload.store(&caller, document.place.path(), body).await {
         Ok(put) if put.entry.version == save.restoring_version => (put.entry.etag, NO_VERSION),
         Ok(put) => (put.entry.etag, put.entry.changed_at),

@@ -1,9 +1,10 @@
 //! Removes locks whose holders have lost the right to change the locked entry. Otherwise somebody
-//! who was removed from a cell could keep everyone else out for days.
+//! who was removed from a cell could keep everyone else out for days. People can also remove the
+//! lock of an editor that they have opened, which may have crashed.
 
 use skep_metadata::state::rights::{self, Holder, Question, bits};
 use skep_metadata::wire::meta::v1::{
-    LockKind, LocksQuery, RemoveLock, answer, query, tree_command,
+    HeldLock, LockKind, LocksQuery, RemoveLock, answer, query, tree_command,
 };
 
 use crate::auth::rights::{Authorized, WriteTree};
@@ -38,8 +39,12 @@ impl Service {
         locks.retain(|held| {
             target.chain.last().is_some_and(|entry| held.entry == entry.0.as_slice())
         });
-        // Others may still be working in a document that the holder has opened.
-        locks.retain(|held| held.lock.as_ref().is_some_and(|it| it.kind() != LockKind::Editor));
+        // Others may still be working in a document whose holder has lost the right.
+        let is_of_editor =
+            |held: &HeldLock| held.lock.as_ref().is_some_and(|it| it.kind() == LockKind::Editor);
+        let (mut own, mut locks): (Vec<_>, Vec<_>) = locks.into_iter().partition(is_of_editor);
+        let user = proof.actor().user;
+        own.retain(|held| held.lock.iter().flat_map(|it| &it.owner).any(|it| it.user == user));
         if !locks.is_empty() {
             let view = self.metadata().system(context.deadline()).await?;
             let now = self.now_micros();
@@ -55,8 +60,10 @@ impl Service {
                 !editors.groups_only && editors.lines.iter().all(|line| line.holder != owner)
             });
         }
+        locks.extend(own);
         if locks.is_empty() {
-            let why = "you can only break a lock whose holder may no longer change the entry";
+            let why = "you can only break the lock of your own editor, or one whose holder may no \
+                       longer change the entry";
             return Err(Failure::new(ErrorCode::Forbidden, why));
         }
         let mut broken = 0;

@@ -96,3 +96,21 @@ async fn the_others_work_on_when_the_first_editor_leaves() {
     office.expect_wopi(&second, "REFRESH_LOCK a 200\nPUT a 200\nUNLOCK a 200").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_person_breaks_the_own_editors_lock_and_a_content_lock_leaves_others_reading() {
+    let (office, _editor) = Office::editing(&[FILE]).await;
+    let Office { node, ana, bob, .. } = &office;
+    let [own, other] = [office.edit(ana, FILE).await, office.edit(bob, FILE).await];
+    office.expect_wopi(&own, "LOCK a 200").await;
+    node.call_as(ana, "DELETE", &format!("/a/skep/locks/{FILE}"), Value::Null).await;
+    office.expect_wopi(&other, "GET_LOCK 200 -").await;
+
+    let file = node.call_as(ana, "GET", &format!("/a/tree/stat/{FILE}"), Value::Null).await;
+    let id = &file["Node"]["Uuid"];
+    let lock = json!({"NodeUuid": id, "Namespace": "content_lock", "JsonValue": "ana"});
+    node.call_as(ana, "PUT", "/a/user-meta/update", json!({"MetaDatas": [lock]})).await;
+    assert_eq!(office.info(&own).await["UserCanWrite"], true);
+    assert_eq!(office.info(&other).await["UserCanWrite"], false);
+    office.node.stop().await;
+}

@@ -57,17 +57,23 @@ async fn each_save_is_a_version_of_the_one_that_the_editor_read() {
     assert_eq!(saved.json()["LastModifiedTime"], second["LastModifiedTime"]);
     assert_eq!(second["Version"], saved.header(VERSION));
     assert_eq!(second["Size"], large.len());
-    let repeated = office.save(&session, &first, &large).await;
-    assert_eq!(repeated.json(), saved.json());
-    assert_eq!(repeated.header(VERSION), saved.header(VERSION));
+    // The editor has missed that answer.
+    assert_eq!(office.save(&session, &first, "more").await.status, 200);
+    let third = office.info(&session).await;
 
-    for base in [&first, &json!({"LastModifiedTime": "yesterday"})] {
+    office.expect_wopi(&session, "UNLOCK a 200").await;
+    let repeated = office.save(&session, &second, "more").await;
+    assert_eq!(repeated.json()["LastModifiedTime"], third["LastModifiedTime"]);
+    assert_eq!(third["Version"], repeated.header(VERSION));
+    office.expect(&office.ana, &format!("PUT {FILE} other 204")).await;
+    office.expect_wopi(&session, "LOCK a 200").await;
+    for base in [&third, &json!({"LastModifiedTime": "yesterday"})] {
         let stale = office.save(&session, base, "stale").await;
         assert_eq!(stale.status, 409);
         assert_eq!(stale.json()["COOLStatusCode"], 1010);
     }
     office.expect_wopi(&session, "PUT a 200").await;
-    assert_eq!(office.history().await, ["PUT a 200", &large, "first"]);
+    assert_eq!(office.history().await, ["PUT a 200", "other", "more", &large, "first"]);
 
     assert_eq!(office.wopi(&session, "PUT", &[(LOCK, "a")], "").await.status, 200);
     office.expect_wopi(&session, "UNLOCK a 200\nPUT 200\nPUT 409 -").await;
