@@ -16,6 +16,9 @@ use super::xml::{self, malformed};
 use crate::service::objects::{buckets, rules};
 
 const ROOT: &str = "VersioningConfiguration";
+/// Amazon's message. Terraform's provider looks for it, and only then goes on to destroy a bucket.
+const STAYS_VERSIONED: &str = "An Object Lock configuration is present on this bucket, so the \
+                               versioning state cannot be changed.";
 
 pub(super) async fn get(call: &Call) -> S3Result {
     let rules = rules_of(call).await?;
@@ -38,7 +41,7 @@ pub(super) async fn put(call: &Call, body: &mut RequestBody) -> S3Result {
     let part = match request::parse(body.read(call).await?).await? {
         SentStatus::Enabled => Part::Versioned(true),
         SentStatus::Suspended if rules_of(call).await?.lock.is_some() => {
-            return refuse(Code::InvalidBucketState, "a bucket with object lock stays versioned");
+            return refuse(Code::InvalidBucketState, STAYS_VERSIONED);
         }
         SentStatus::Suspended if caller.service().metadata().level() < Level::FOUR => {
             let why = "versioning can be suspended once the cluster's upgrade is finished";

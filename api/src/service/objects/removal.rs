@@ -55,7 +55,7 @@ async fn try_remove(
         let why = format!("{}: a workspace root cannot be deleted", place.path());
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
-    if object.is_folder && !caller.identity().scopes.is_empty() {
+    if object.is_folder {
         Box::pin(scoped::check_removal(caller, place)).await?;
     }
     let parents = parents(caller, place).await?;

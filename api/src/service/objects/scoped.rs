@@ -5,10 +5,11 @@
 
 use bytes::Bytes;
 use skep_metadata::level::Level;
+use skep_metadata::state::implicit::NamedFolders;
 use skep_metadata::state::rights::{bits, scoped_ids};
 use skep_metadata::wire::meta::v1::{EntryPath, LocateAnswer, LocateManyQuery, answer, query};
 
-use super::KeyRoot;
+use super::{KeyRoot, buckets};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::is_folder;
@@ -83,14 +84,23 @@ async fn readable_scopes(
     Ok(all.found)
 }
 
-/// Refuses to delete the folder of the caller's own scope, after which the key would be useless.
+/// Refuses to delete the folder of the caller's own scope, or that of any key in a bucket. The key
+/// would be useless for good, because a new folder has another id.
 pub(super) async fn check_removal(caller: &Caller, folder: &Place) -> Result<(), Failure> {
-    let found = located(caller, folder).await?.entry;
-    if found.is_some_and(|it| is_folder(&it) && is_scope(caller, &it.entry)) {
-        let why = format!("{}: a key cannot delete the folder of its own scope", folder.path());
-        return Err(Failure::new(ErrorCode::Forbidden, why));
+    let is_in_bucket = buckets::is_bucket(folder.workspace());
+    if !is_in_bucket && caller.identity().scopes.is_empty() {
+        return Ok(());
     }
-    Ok(())
+    let Some(found) = located(caller, folder).await?.entry.filter(is_folder) else { return Ok(()) };
+    let named = NamedFolders::of(caller.view(), folder.datasource(), folder.id())?;
+    let why = if is_scope(caller, &found.entry) {
+        "a key cannot delete the folder of its own scope"
+    } else if is_in_bucket && named.is_scope(&found.entry)? {
+        "a key is limited to this folder, so it stays until that key is deleted"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(ErrorCode::Forbidden, format!("{}: {why}", folder.path())))
 }
 
 pub(super) fn is_scope(caller: &Caller, entry: &[u8]) -> bool {

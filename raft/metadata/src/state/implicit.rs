@@ -120,6 +120,15 @@ impl<'a> NamedFolders<'a> {
         Ok(removable)
     }
 
+    /// Returns true if a token or a key that was made at level 4 is limited to this folder.
+    ///
+    /// # Errors
+    /// The store has failed or is corrupt.
+    pub fn is_scope(&self, folder: &[u8]) -> Result<bool, StateError> {
+        let entry = EntryId::try_from(folder).unwrap_or_default();
+        has_rows::<TokenByScopeKey>(self.view.state(), entry)
+    }
+
     pub(crate) fn contains(&self, folder: &[u8]) -> Result<bool, StateError> {
         for row in by_entry::rows_naming(self.view, GrantEffect::Gives, folder)? {
             if row?.workspace == self.workspace {
@@ -128,7 +137,7 @@ impl<'a> NamedFolders<'a> {
         }
         let entry = EntryId::try_from(folder).unwrap_or_default();
         Ok(self.view.is_root(self.datasource, entry)?
-            || has_rows::<TokenByScopeKey>(self.view.state(), entry)?
+            || self.is_scope(folder)?
             || by_entry::is_restricted(self.view, folder)?)
     }
 }

@@ -148,6 +148,7 @@ async fn a_key_for_a_prefix_or_for_reading_does_no_more() {
     }
     let listed = texts_of(&signed(&office, "both", "GET /pics/", "").await, "Key");
     assert_eq!(listed, ["logs/app/", "logs/app/a"]);
+    office.expect_s3(admin, "DELETE pics/logs/app/ 403").await;
     // A key for reading neither takes nor gives the right to write.
     office.expect_s3(ana, "PUT pics/b 1 200").await;
     office.expect_s3(bob, "GET new/in/ 200\nPUT new/b 1 403").await;
