@@ -84,7 +84,8 @@ pub(crate) struct ScanFinding {
     /// The scanner's name for what it has found.
     name: String,
     datasource: String,
-    /// The path in that datasource of the file in which it was found. Empty if that is deleted.
+    /// The path in that datasource of the file in which it was found, with the login in place of a
+    /// home. Empty if that file is deleted, although copies may remain.
     path: String,
     /// The login of the user who was told about it, or empty.
     author: String,
@@ -210,11 +211,17 @@ fn finding(
     found: InfectedContent,
 ) -> Result<ScanFinding, Failure> {
     let verdict = found.verdict.unwrap_or_default();
+    let top = found.path.split('/').next().unwrap_or_default();
+    let owner = top.parse().ok().map(|id| view.user(id)).transpose()?.flatten();
+    let path = match owner {
+        Some(owner) => found.path.replacen(top, &owner.login, 1),
+        None => found.path.clone(),
+    };
     Ok(ScanFinding {
         id: release_id(group, found.content),
         name: verdict.reason,
         datasource: datasource.to_owned(),
-        path: found.path,
+        path,
         author: view.user(record_id(&found.author))?.unwrap_or_default().login,
         found_at: instant::show(verdict.stamp),
     })

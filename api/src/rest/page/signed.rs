@@ -85,7 +85,7 @@ pub(crate) async fn sign(request: RestRequest) -> RestResult {
     // Refuse now, because a browser does not show why an image or a download failed.
     let is_selection = wanted.selection;
     if wanted.archive.is_none() && !is_selection {
-        open(&caller, &wanted, (0, 1)).await?;
+        open(&caller, &wanted, (0, 1)).await?.check_verdict().await?;
     } else {
         let _may_download = caller.at::<ReadContent>(&wanted.path.parse()?)?;
     }

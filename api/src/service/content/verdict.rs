@@ -74,6 +74,39 @@ pub(crate) async fn allows_excerpt(
     matches!(timeout_at(deadline, Box::pin(check)).await, Ok(Some(())))
 }
 
+/// Returns the verdict that a copy in another datasource must start with. If nothing is scanned
+/// there, this is the last chance to scan it.
+///
+/// Public: the job has checked its user's rights on both sides.
+pub(crate) async fn verdict_for_copy(
+    service: &Service,
+    [from, to]: [DatasourceId; 2],
+    entry: &Entry,
+    opened: &ContentAnswer,
+) -> Result<Option<Box<Verdict>>, Failure> {
+    let mut verdict = opened.verdict.clone();
+    let settings = {
+        let view = service.metadata().system_stale();
+        let is_scanned_there = scanner_of(&view, to)?.is_some();
+        scanner_of(&view, from)?.filter(|_| !is_scanned_there).cloned()
+    };
+    if let (Some(settings), Some(version), None) = (settings, &opened.version, &verdict)
+        && settings.wants_scan(version.size, None)
+    {
+        verdict = Some(Box::new(service.judge(&settings, from, target_of(entry, version)).await?));
+    }
+    Ok(verdict.filter(|verdict| verdict.is_final()))
+}
+
+fn target_of(entry: &Entry, version: &VersionRecord) -> ScanTarget {
+    ScanTarget {
+        content: version.content,
+        size: version.size,
+        entry: entry.entry.clone(),
+        author: version.author.clone().unwrap_or_default().user,
+    }
+}
+
 /// Returns the settings if the contents of a datasource are scanned.
 ///
 /// Public: it reads only settings.
@@ -111,12 +144,7 @@ impl JudgedFile<'_> {
         // A scan can take long, and a view keeps a snapshot of the database.
         let settings = settings.clone();
         drop(view);
-        let target = ScanTarget {
-            content: self.version.content,
-            size: self.version.size,
-            entry: self.entry.entry.clone(),
-            author: self.version.author.clone().unwrap_or_default().user,
-        };
+        let target = target_of(self.entry, self.version);
         match service.judge(&settings, self.datasource, target).await {
             Ok(verdict) => self.admit(&verdict, Some(&settings)),
             Err(failure) => self.admit(self.verdict.ok_or(failure)?, Some(&settings)),

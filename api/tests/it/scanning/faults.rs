@@ -90,3 +90,27 @@ async fn bad_settings_are_refused_and_leave_scanning_off() {
     assert_eq!(node.scan_status().await["Enabled"], false);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_unscanned_reaches_a_datasource_that_is_not_scanned() {
+    let Some(clamd) = Clamd::finding(MARKER).await else { return };
+    let node = Node::start().await;
+    let mut servers = JoinSet::new();
+    let address = answering(&mut servers, b"nonsense\0".to_vec()).await;
+    let exempt = ["personal"];
+    let settings =
+        json!({"Enabled": true, "Address": address, "ExemptDatasources": exempt, "Force": true});
+    node.set_scanner(settings).await;
+    node.write("common-files/marked", MARKER).await;
+    let worker = node.start_worker();
+    let target = [("destination", "/dav/personal-files/copy")];
+    let copy = async || node.dav("COPY", "/dav/common-files/marked", &target, "").await.status;
+    let read = async || node.dav("GET", "/dav/personal-files/copy", &[], "").await.status;
+    assert!(copy().await.is_server_error());
+    assert_eq!(read().await, 404);
+    node.scan_with(&clamd).await;
+    assert_eq!(copy().await, 201);
+    assert_eq!(read().await, 403);
+    worker.stop().await;
+    node.stop().await;
+}

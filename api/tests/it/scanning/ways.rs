@@ -89,8 +89,9 @@ impl Scene {
     /// Returns the answers of all ways to the bytes of a file.
     async fn read_in_all_ways(&self, name: &str, link: &str) -> Vec<(String, TestResponse)> {
         let path = format!("{FOLDER}/{name}");
-        let signed = self.post("/a/skep/content", json!({"Path": path})).await;
-        let mut answers = Vec::new();
+        let signed =
+            self.send("POST /a/skep/content", &[], &json!({"Path": path}).to_string()).await;
+        let mut answers = vec![("signing".to_owned(), signed)];
         for url in [
             format!("/dav/{path}"),
             format!("/dav/{path}?at={}", now()),
@@ -98,7 +99,6 @@ impl Scene {
             format!("/io/{path}"),
             format!("/remote.php/webdav/{path}"),
             format!("/web/file/{path}"),
-            text_of(&signed["Url"]),
             format!("{link}/download/{name}"),
             format!("{link}/view/{name}"),
             format!("{link}/view/{name}?as=text"),

@@ -23,8 +23,12 @@ const COLUMNS: [Column; 6] = [
     ("finding", "/Name", text),
     ("author", "/Author", text),
     ("datasource", "/Datasource", text),
-    ("path", "/Path", text),
+    ("path", "/Path", path),
 ];
+
+fn path(path: &Value) -> String {
+    if path == "" { "(deleted; copies may remain)".to_owned() } else { text(path) }
+}
 
 /// Scans files for viruses with ClamAV's clamd.
 #[derive(Debug, Args)]

@@ -19,6 +19,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
 use crate::service::content::unrestored;
+use crate::service::content::verdict::verdict_for_copy;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::paths::place::Place;
 use crate::service::{id_bytes, required};
@@ -51,8 +52,9 @@ impl StagedCopy<'_> {
         carried: Option<CarriedVersion>,
     ) -> Result<(), Failure> {
         let version = required(opened.version.clone(), "version")?;
-        // Otherwise a copy into a datasource that is not scanned would be readable.
-        let verdict = opened.verdict.clone().filter(|verdict| verdict.is_final());
+        let ends = [self.source_side().datasource, self.target_side().datasource];
+        let verdict =
+            Box::pin(verdict_for_copy(self.running.service(), ends, entry, &opened)).await?;
         let written = self.write_copy(opened, &version).await?;
         let carried = carried.map(|it| CarriedVersion { record: Some(version.clone()), ..it });
         let put = PutFile { carried: carried.map(Box::new), verdict, ..PutFile::default() };
@@ -217,4 +219,5 @@ pub(super) async fn is_committed(
 fn is_transient(failure: &Failure) -> bool {
     matches!(failure.code, ErrorCode::Unavailable | ErrorCode::TooBusy | ErrorCode::Unknown)
         && !unrestored::is_refusal(failure)
+        && failure.scan.is_none()
 }

@@ -93,7 +93,8 @@
       >
         {#snippet cells(finding: Schema<'ScanFinding'>)}
           <td class="strong anywhere">
-            {finding.Path || t`A deleted file`}<span class="detail">{finding.Datasource}</span>
+            {finding.Path || t`A deleted file, of which copies may remain`}
+            <span class="detail">{finding.Datasource} · {finding.Id}</span>
           </td>
           <td class="anywhere">{finding.Name}</td>
           <td>{finding.Author || '–'}</td>
