@@ -1,6 +1,7 @@
 //! Reads the next message of a hook from the change feed, as the hook's user.
 
-use skep_metadata::wire::meta::v1::{WebhookProgress, WebhookRecord};
+use skep_metadata::state::name::composed;
+use skep_metadata::wire::meta::v1::{StatQuery, WebhookProgress, WebhookRecord, answer, query};
 use tokio::time::Instant;
 
 use super::folder::WatchedFolder;
@@ -9,7 +10,9 @@ use super::message::{WebhookChangeKind, WebhookMessage};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::history::feed::{FeedPoll, FeedPosition, Follower};
+use crate::service::Service;
+use crate::service::history::feed::{FeedEvent, FeedPoll, FeedPosition, Follower};
+use crate::service::paths::place::Place;
 
 /// The reason why a hook delivers nothing. The status shows it, so it names no path and no person.
 #[derive(Debug, thiserror::Error)]
@@ -55,6 +58,8 @@ impl FeedStretch {
 #[derive(Debug)]
 pub(super) struct FolderFeed {
     follower: Follower,
+    service: Service,
+    place: Place,
     folder: WatchedFolder,
     /// Identifies the feed, because a path can come to mean another workspace, group or root.
     name: String,
@@ -80,6 +85,8 @@ impl FolderFeed {
         Ok(Self {
             follower: reader.service().follow(proof, position, reader.context()).await?,
             folder: WatchedFolder::new(&place, WebhookChangeKind::of(record)),
+            service: reader.service().clone(),
+            place,
             name,
             is_lost: position.is_none(),
             opened_at: Instant::now(),
@@ -124,9 +131,24 @@ impl FolderFeed {
             end = events[before].position;
             events.truncate(index);
         }
+        self.find_bins(&events).await?;
         let changes: Vec<_> =
             events.into_iter().filter_map(|event| self.folder.change(event)).collect();
         let message = (!changes.is_empty()).then_some(WebhookMessage::Changes { changes });
         Ok(FeedStretch { message, end, more: more || end < read_until })
+    }
+
+    /// Tells the bins from ordinary folders of that name. One that is gone counts as a bin.
+    async fn find_bins(&mut self, events: &[FeedEvent]) -> Result<(), Failure> {
+        self.folder.bins.clear();
+        for bin in self.folder.possible_bins(events) {
+            let path = Some(self.place.with_path(bin.parse()?).entry());
+            let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
+            let found = self.service.query_as_cluster(self.place.datasource(), stat).await?.what;
+            if !matches!(found, Some(answer::What::Entry(entry)) if !entry.is_bin()) {
+                self.folder.bins.insert(composed(&bin).into_owned());
+            }
+        }
+        Ok(())
     }
 }

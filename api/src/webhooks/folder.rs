@@ -1,7 +1,9 @@
 //! Narrows a workspace's feed to one folder, without I/O.
 //!
 //! A hook follows a path, not an entry. An entry could be moved to where its user has no rights.
-//! The recycle bin counts as outside, so that a deletion is reported as one.
+//! Recycle bins count as outside, so that a deletion is reported as one.
+
+use std::collections::BTreeSet;
 
 use skep_metadata::state::name::composed;
 
@@ -15,16 +17,27 @@ use crate::service::paths::place::{Place, RECYCLE_BIN};
 pub(super) struct WatchedFolder {
     /// The composed path.
     path: String,
-    /// The path of the recycle bin, if that is directly in the folder.
-    bin: Option<String>,
+    /// The composed paths of the recycle bins in the folder, such as those of cells.
+    pub(super) bins: BTreeSet<String>,
     kinds: Vec<WebhookChangeKind>,
 }
 
 impl WatchedFolder {
     pub(super) fn new(place: &Place, kinds: Vec<WebhookChangeKind>) -> Self {
         let path = composed(&place.path().to_string()).into_owned();
-        let has_bin = place.is_workspace_root() && place.has_recycle_bin();
-        Self { bin: has_bin.then(|| format!("{path}/{RECYCLE_BIN}")), path, kinds }
+        Self { bins: BTreeSet::new(), path, kinds }
+    }
+
+    /// Returns the folders that the events touch in this one, and that have the name of a bin.
+    pub(super) fn possible_bins(&self, events: &[FeedEvent]) -> BTreeSet<String> {
+        let mut found = BTreeSet::new();
+        for path in events.iter().flat_map(|event| event.path.iter().chain(&event.path_was)) {
+            let names: Vec<&str> = path.split('/').collect();
+            let ends = (0..names.len()).filter(|end| names[*end] == RECYCLE_BIN);
+            found.extend(ends.map(|end| names[..=end].join("/")));
+        }
+        found.retain(|bin| is_below(&composed(bin), &self.path));
+        found
     }
 
     /// Returns true if a folder above this one came or went. The feed does not say whether this one
@@ -79,7 +92,7 @@ impl WatchedFolder {
     fn contains(&self, path: &str) -> bool {
         let path = composed(path);
         let is_in = |folder: &str| path == folder || is_below(&path, folder);
-        is_in(&self.path) && !self.bin.as_deref().is_some_and(is_in)
+        is_in(&self.path) && !self.bins.iter().any(|bin| is_in(bin))
     }
 }
 

@@ -239,3 +239,18 @@ async fn bad_hooks_are_refused_with_the_reason() {
     assert_eq!(old.status_as(&old.admin().await, "POST", HOOKS, new).await, 409);
     old.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deletion_into_the_bin_of_a_cell_is_a_deletion() {
+    let office = Office::with(&["common-files/in/team/a.txt"]).await;
+    let cell =
+        office.node.create_cell(&office.ana.token, "Team", &["common-files/in/team"], &[]).await;
+    let receiver = FakeReceiver::start(ACCEPT).await;
+    hook(&office, &receiver, "common-files/in", &[]).await;
+    let worker = office.node.start_webhooks();
+    let script = format!("DELETE {}/a.txt 204\nMKCOL ~/in/last 201", cell.slug);
+    office.play(&office.ana, &script).await;
+    expect(&office, &receiver, &["delete ~/in/team/a.txt", "create ~/in/last"]).await;
+    worker.stop().await;
+    office.node.stop().await;
+}

@@ -19,7 +19,7 @@ Examples:
 /// The time for a test, which is longer than a receiver has.
 const TEST_WAIT: Duration = Duration::from_secs(45);
 
-const COLUMNS: [Column; 8] = [
+const COLUMNS: [Column; 9] = [
     ("id", "/id", text),
     ("url", "/url", text),
     ("folder", "/folder", text),
@@ -28,6 +28,7 @@ const COLUMNS: [Column; 8] = [
     ("lag (s)", "/lag_seconds", text),
     ("failing", "/failing", text),
     ("last error", "/last_error", text),
+    ("since", "/failed_at", text),
 ];
 
 /// Creates, lists, tests or deletes webhooks.
