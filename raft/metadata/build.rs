@@ -56,6 +56,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         // `RemoveKey` was released with these traits. prost does not derive them for a message that
         // contains a list of messages.
         .message_attribute(".skep.meta.v1.RemoveKey", "#[derive(Eq, Hash)]")
+        .message_attribute(".skep.meta.v1.DatasourceRecord", "#[derive(Eq, Hash)]")
         .message_attribute(".skep.meta.v1.Organisation", "#[derive(Eq, Hash)]")
         .message_attribute(".skep.meta.v1.Restrictions", "#[derive(Eq, Hash)]")
         .compile_fds(descriptors)?;

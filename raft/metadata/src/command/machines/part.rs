@@ -1,14 +1,14 @@
 //! Spreads datasources, adds their parts, and chooses the part of each new space.
 //!
 //! Invariants:
-//! - A space gets its part before anybody can name it, and keeps it. No route is ever stale.
+//! - A space gets its part before anybody can name it, and keeps it unless a job closes it.
 //! - A forming part gets no space, so it can be discarded.
 //! - All parts of a datasource have the same settings.
 
 use skep_placement::ids::{DatasourceId, GroupId, NodeId, RecordId};
 
 use super::operator::find_datasource;
-use super::{datasource, node};
+use super::{closed_home, datasource, node};
 use crate::command::AuditDescription;
 use crate::command::access::rights_revision;
 use crate::keys::{DatasourceByNameKey, DatasourceKey, GroupKey, SpaceKey, TrailingName};
@@ -46,12 +46,19 @@ pub(crate) fn apply(
             return Ok(Done { number: place(transaction, space)?, ..Done::default() });
         }
         What::Forget(space) => forget(transaction, space),
+        What::CloseHome(step) => closed_home::close(transaction, step),
+        What::SwitchHome(step) => closed_home::switch(transaction, step),
+        What::ReopenHome(step) => closed_home::reopen(transaction, step),
     }?;
     Ok(Done::default())
 }
 
 /// Describes a command for the audit log, unless it is the cluster's own upkeep.
 pub(crate) fn about(command: &PartCommand) -> Option<AuditDescription<'static>> {
+    if let Some(What::SwitchHome(step)) = &command.what {
+        let user = RecordId::try_from(step.home.as_ref()?.user.as_ref()).ok()?;
+        return Some(AuditDescription::other("move-home", user.to_string()));
+    }
     let Some(What::Spread(spread)) = &command.what else { return None };
     Some(AuditDescription::other("spread-datasource", spread.datasource.to_string()))
 }
@@ -159,20 +166,21 @@ fn forget(transaction: &mut Transaction<'_>, space: &SpaceName) -> Result<(), St
 }
 
 fn with_settings(part: DatasourceRecord, whole: &DatasourceRecord) -> DatasourceRecord {
-    let DatasourceRecord { id, name, is_forming, is_full, spaces, .. } = part;
+    let DatasourceRecord { id, name, is_forming, is_full, spaces, closed_homes, .. } = part;
     DatasourceRecord {
         id,
         name,
         is_forming,
         is_full,
         spaces,
+        closed_homes,
         parent: whole.id,
         awaits_voters: false,
         ..whole.clone()
     }
 }
 
-fn change(
+pub(super) fn change(
     transaction: &mut Transaction<'_>,
     part: u64,
     edit: impl FnOnce(&mut DatasourceRecord),
