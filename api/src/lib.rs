@@ -39,6 +39,7 @@ pub mod search;
 pub mod secret;
 pub mod server;
 pub mod service;
+mod spreading;
 mod sync;
 mod thumbnails;
 mod undo;

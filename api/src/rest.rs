@@ -34,6 +34,7 @@ pub(crate) mod security;
 pub(crate) mod session;
 pub(crate) mod sharing;
 pub(crate) mod sign_in;
+pub(crate) mod spreading;
 pub(crate) mod status;
 pub(crate) mod thumbnail;
 pub(crate) mod tokens;
@@ -83,9 +84,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/tree/delete", post(tree::delete))
         .route("/tree/batch", post(batch::batch))
         .route("/tree/restore", post(tree::restore))
-        .merge(scanning::routes())
-        .merge(undo::routes())
-        .merge(office::routes())
+        .merge(feature_routes())
         .route("/search/nodes", post(search::search_nodes))
         .route("/skep/thumbnail/{*path}", get(thumbnail::thumbnail))
         .route("/changes", get(changes::changes))
@@ -110,7 +109,6 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/purge", post(purge::purge))
         .merge(page::routes())
         .merge(security::routes())
-        .merge(webhooks::routes())
         .merge(sign_in::routes())
         .route("/acl", post(acl::search_acl).put(acl::put_acl))
         .route("/acl/bulk/delete", post(acl::delete_acl))
@@ -120,6 +118,16 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/status", get(status::status))
         .route("/skep/grant", put(users::grant))
         .route("/skep/locks/{*path}", get(locks::list).delete(locks::delete))
+}
+
+/// Returns the routes of the features in the layer above the service.
+fn feature_routes() -> RouteTable {
+    RouteTable::new()
+        .merge(office::routes())
+        .merge(scanning::routes())
+        .merge(spreading::routes())
+        .merge(undo::routes())
+        .merge(webhooks::routes())
 }
 
 /// Responds with 404 to a path that matches no route.

@@ -15,6 +15,7 @@ pub fn all() -> Vec<&'static str> {
         skep_raft::consensus::RECOVERY_FAILPOINTS,
         skep_raft::consensus::REBUILD_FAILPOINTS,
         skep_api::service::content::FAILPOINTS,
+        skep_api::service::jobs::FAILPOINTS,
         crate::device_store::FAILPOINTS,
         crate::chunk_io::FAILPOINTS,
         crate::workers::FAILPOINTS,

@@ -34,7 +34,7 @@ use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::request::read_ids;
 use crate::service::audit::refused_item::refused_at;
-use crate::service::paths::place::Place;
+use crate::service::paths::place::{Place, moving_home};
 use crate::service::paths::user_path::UserPath;
 
 /// The object of an authorization decision, such as a place or an account.
@@ -147,6 +147,8 @@ struct Clearance {
     revision: u64,
     reach: Option<Arc<Reach>>,
     decided_at: Instant,
+    /// True if the subject's home is moving to another part, so that its group must not be used.
+    is_moving: bool,
 }
 
 impl Clearance {
@@ -156,7 +158,12 @@ impl Clearance {
             revision: view.rights_revision()?,
             reach,
             decided_at: Instant::now(),
+            is_moving: false,
         })
+    }
+
+    fn refuse_moving(&self) -> Result<(), Failure> {
+        if self.is_moving { Err(moving_home()) } else { Ok(()) }
     }
 }
 
@@ -248,6 +255,7 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         command: &mut Command,
     ) -> Result<(), Failure> {
         let clearance = self.decide_again(view, now_micros)?;
+        clearance.refuse_moving()?;
         command.rights_index = clearance.index;
         command.rights_revision = if self.who.is_operator() { 0 } else { clearance.revision };
         command.reach = clearance.reach.map(Arc::unwrap_or_clone);
@@ -261,7 +269,14 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         view: &SystemView,
         now_micros: u64,
     ) -> Result<Option<Reach>, Failure> {
-        Ok(self.decide_again(view, now_micros)?.reach.map(Arc::unwrap_or_clone))
+        let clearance = self.decide_again(view, now_micros)?;
+        clearance.refuse_moving()?;
+        Ok(clearance.reach.map(Arc::unwrap_or_clone))
+    }
+
+    /// Fails if the subject's group may no longer hold its home, which would then look deleted.
+    pub(crate) fn refuse_moving(&self) -> Result<(), Failure> {
+        self.clearance.refuse_moving()
     }
 
     fn decide_again(&self, view: &SystemView, now_micros: u64) -> Result<Clearance, Failure> {
@@ -341,6 +356,7 @@ impl<A: Action> Authorized<A, Place> {
         let mut proof =
             self.below_same_root(path).ok_or_else(|| Failure::not_found(&path.to_string()))?;
         proof.subject = proof.subject.routed(view)?;
+        proof.clearance.is_moving = proof.subject.is_moving(view)?;
         Ok(proof)
     }
 
@@ -482,7 +498,9 @@ fn decide_value(
                 gate::admit_upload(view, who)?;
             }
             let of_past = || subject.is_past().then(|| subject.reach_of_past(who)).flatten();
-            return Clearance::new(view, reach.or_else(|| of_past().map(Arc::new)));
+            let clearance = Clearance::new(view, reach.or_else(|| of_past().map(Arc::new)))?;
+            let is_moving = subject.as_place().map_or(Ok(false), |place| place.is_moving(view))?;
+            return Ok(Clearance { is_moving, ..clearance });
         }
         Decision::Denied { reason } => reason,
     };

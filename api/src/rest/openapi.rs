@@ -165,6 +165,8 @@ mod examples;
         rest::scanning::status,
         rest::scanning::again,
         rest::scanning::release,
+        rest::spreading::plan,
+        rest::spreading::move_home,
         rest::undo::start,
         rest::undo::show,
         rest::undo::authors,

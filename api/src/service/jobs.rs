@@ -38,6 +38,7 @@ mod duplicates;
 mod endpoints;
 mod home_move;
 pub(in crate::service) mod home_past;
+mod home_route;
 mod inheritance;
 mod leases;
 mod leftovers;
@@ -72,6 +73,9 @@ use submitted::StoredConditions;
 
 pub use record::{JobKind, RestoreParameters, TransferParameters, job_name, parse_job_name};
 pub use switch_over::switch_overs;
+
+/// The points at which a crash test can end the process while a home moves to another part.
+pub const FAILPOINTS: &[&str] = &["home-closed", "home-before-removal", "home-before-switch"];
 
 /// The message of a finished job that has nothing more to say.
 const DONE: &str = "done";

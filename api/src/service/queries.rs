@@ -44,6 +44,7 @@ impl Service {
     ) -> Result<Answer, Failure> {
         let work = pin!(async {
             proof.subject().refuse_top_level()?;
+            proof.refuse_moving()?;
             let deadline = context.deadline();
             loop {
                 let answer = self.query_once(proof, question, deadline).await?;
@@ -53,6 +54,7 @@ impl Service {
                 let used = proof.reach().cloned();
                 Box::pin(proof.renew_in_place(self.metadata(), self.now_micros(), deadline))
                     .await?;
+                proof.refuse_moving()?;
                 if proof.reach() == used.as_ref() {
                     return Ok(answer);
                 }

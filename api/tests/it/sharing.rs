@@ -21,6 +21,7 @@ mod report;
 mod resuming;
 pub(crate) mod round_trips;
 mod spread;
+mod spread_homes;
 mod stale_forms;
 mod traces;
 mod visitors;

@@ -6,6 +6,7 @@ use skep_api::ports::ClusterAction;
 use super::action::MovingArguments;
 use super::client::TargetNode;
 use super::errors::CliError;
+use super::people::spread_homes::{self, SpreadHomesArguments};
 use super::{amount, output};
 use crate::admin_rpc::wire::{
     ChangeDatasourceRequest, CreateDatasourceRequest, Datasource, ListDatasourcesRequest,
@@ -77,6 +78,8 @@ enum DatasourceCommand {
         /// Name of the datasource.
         name: String,
     },
+    /// Moves existing homes to the other parts of a spread datasource, until all hold as many.
+    SpreadHomes(SpreadHomesArguments),
     /// Makes a datasource read-only for everybody.
     Freeze {
         #[command(flatten)]
@@ -195,6 +198,7 @@ pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
         DatasourceCommand::Spread { target, name } => {
             super::action::apply(target, &ClusterAction::Spread { datasource: name.clone() })?;
         }
+        DatasourceCommand::SpreadHomes(spread) => spread_homes::run(spread)?,
         DatasourceCommand::Policies { target } => list_policies(target)?,
     }
     Ok(())

@@ -15,6 +15,7 @@ pub(super) mod policy;
 pub(super) mod rest;
 pub(super) mod role;
 pub(super) mod scan;
+pub(super) mod spread_homes;
 mod table;
 pub(super) mod webhook;
 

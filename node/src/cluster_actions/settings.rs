@@ -37,7 +37,8 @@ impl ActionRequest<'_> {
     pub(super) fn spread(&self, name: &str) -> Result<PreparedAction, Failure> {
         let datasource = DatasourceId(self.datasource(name)?.id);
         let effect = if self.view.has_homes(datasource)? {
-            "the homes of new users go to further Raft groups, and existing homes stay"
+            "the homes of new users go to further Raft groups; `skep datasource spread-homes` \
+             moves existing ones"
         } else {
             "it has no homes at its top, and only such homes and S3 buckets go to further groups"
         };

@@ -28,6 +28,13 @@ pub(super) fn advise(status: &mut ClusterStatus, system: &SystemView) {
         let advice = "parts are being added; until then, new homes go to the existing ones";
         status.advice.push(advice.to_owned());
     }
+    for part in system.serving_datasources().unwrap_or_default() {
+        if part.closed_homes.iter().any(|closed| closed.to != part.id) {
+            status.settled = false;
+            let name = part.name;
+            status.advice.push(format!("a home in {name} is closed until its move has ended"));
+        }
+    }
     if status.nodes.len() < NODES_FOR_SPREADING || system.level().is_ok_and(|it| it < Level::TWO) {
         return;
     }

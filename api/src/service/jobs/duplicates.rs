@@ -11,6 +11,7 @@ use skep_placement::ids::{DatasourceId, EntryId};
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
+use super::home_route::spread_home;
 use super::job_id;
 use super::position::JobPosition;
 use super::remove_source::hidden_source_path;
@@ -32,6 +33,10 @@ pub(super) async fn check(
     endpoints: &mut TransferEndpoints,
     position: &JobPosition,
 ) -> Result<(), Failure> {
+    // Only one side of a spread home is ever served.
+    if spread_home(&running.job).is_some() {
+        return Ok(());
+    }
     let (path, source) = (endpoints.source.subject().entry(), position.source_bytes());
     if endpoints.stat_source(running, path).await?.is_none_or(|(there, _)| there.entry != source) {
         return Ok(());
@@ -55,7 +60,8 @@ pub(super) async fn return_source(
     job: &JobRecord,
     position: &JobPosition,
 ) -> Result<bool, Failure> {
-    let Some(route) = position.route.as_ref().filter(|_| !position.taken) else { return Ok(false) };
+    let may_return = !position.taken && spread_home(job).is_none();
+    let Some(route) = position.route.as_ref().filter(|_| may_return) else { return Ok(false) };
     let [from, to] = [route.from, route.to].map(|id| Unrestricted::new(service, DatasourceId(id)));
     let hidden = hidden_source_path(job_id(job), position.item);
     let source = from.stat(hidden.clone()).await?;

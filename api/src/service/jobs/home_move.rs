@@ -1,10 +1,11 @@
-//! Moves the home of a departing user to an heir whose home is in another part.
+//! Moves the home of a departing user to an heir whose home is in another part, or spreads a
+//! home: then its user is the heir, and it keeps its name.
 //!
 //! This is an ordinary move job, except that it runs in the cluster's name and takes the recycle
 //! bins along.
 //!
-//! Invariant: the job goes on only while the heir is enabled, and the user is either deleted, or
-//! disabled with this heir.
+//! Invariant: a hand-over goes on only while the heir is enabled, and the user is either deleted,
+//! or disabled with this heir.
 
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use skep_metadata::wire::meta::v1::{EntryPath, WorkspaceRecord, WorkspaceRoot, W
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 use tokio::time::Instant;
 
+use super::home_route::spread_home;
 use super::unrestricted::Unrestricted;
 use super::{
     JobKind, JobState, TransferParameters, failure_of, has_ended, job_id, job_name, leftovers,
@@ -25,11 +27,14 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::paths::place::{Place, home_name};
 use crate::service::paths::user_path::UserPath;
+use crate::service::people::identity::record_id;
 
 /// The first name in the job's paths. It stands for the top of the datasource.
 const TOP: &str = "homes";
 /// The time for which a request waits for the job. The command line gives up soon after it.
 const JOB_WAIT: Duration = Duration::from_secs(20);
+/// The time after which a request reports the progress of a job that spreads a home.
+const PROGRESS_WAIT: Duration = Duration::from_secs(2);
 
 /// The ends of such a move. This is a stored format, so fields may only be added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +47,9 @@ pub(crate) struct HomeMove {
     pub(crate) to: u64,
     /// True if the user's public links stay open.
     pub(crate) keeps_links: bool,
+    /// True if a home that is spread is closed during the whole copy.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) closes_first: bool,
 }
 
 impl HomeMove {
@@ -74,6 +82,69 @@ impl HomeMove {
         wait(caller, job_id(&queued.job)).await
     }
 
+    /// Returns true if the home only changes its part.
+    pub(super) fn is_spreading(self) -> bool {
+        self.user == self.heir
+    }
+
+    /// Returns the job that spreads the home, and queues one if none does. Returns `None` if the
+    /// home is in its new part already.
+    pub(crate) async fn begin_spreading(
+        self,
+        caller: &Caller,
+        login: &str,
+    ) -> Result<Option<RecordId>, Failure> {
+        let view = caller.view();
+        let states = vec![JobState::Running, JobState::Queued];
+        for listed in view.jobs(&JobFilter { user: None, states, limit: 0 })? {
+            let job = view.job(job_id(&listed))?.unwrap_or_default();
+            if spread_home(&job).is_some_and(|running| running.user == self.user) {
+                return Ok(Some(job_id(&job)));
+            }
+        }
+        // The sweep has yet to open a home whose job was stopped without its node.
+        let closed = view.datasource(DatasourceId(self.from))?.unwrap_or_default().closed_homes;
+        for closed in closed.iter().filter(|closed| closed.user == self.user[..]) {
+            Box::pin(leftovers::delete(caller.service(), record_id(&closed.job))).await?;
+        }
+        if self.from == self.to {
+            return Ok(None);
+        }
+        let path = format!("{TOP}/{}", home_name(RecordId(self.user)));
+        let parameters = TransferParameters {
+            nodes: vec![path.clone()],
+            target: path,
+            home_move: Some(self),
+            ..TransferParameters::default()
+        };
+        let proof = caller.administer()?;
+        let label = format!("Spreading the home of {login}");
+        let json = parameters.to_json();
+        let queued =
+            caller.service().create_job(&proof, JobKind::Move, label, json, caller.context());
+        Ok(Some(job_id(&queued.await?.job)))
+    }
+
+    /// Waits briefly for a job that spreads a home. Returns its permille, or `None` once it is done.
+    pub(crate) async fn spreading_progress(
+        caller: &Caller,
+        id: RecordId,
+    ) -> Result<Option<u64>, Failure> {
+        let service = caller.service();
+        // The local view must have the job before it is watched.
+        service.metadata().system(caller.context().deadline()).await?;
+        let job = service.job_when_ended(id, Instant::now() + PROGRESS_WAIT).await?;
+        let why = match job.state() {
+            JobState::Finished => return Ok(None),
+            JobState::Failed => failure_of(&job).detail,
+            JobState::Cancelled => "its job was stopped".to_owned(),
+            JobState::Unspecified | JobState::Queued | JobState::Running => {
+                return Ok(Some(job.progress_permille));
+            }
+        };
+        Err(Failure::new(ErrorCode::Conflict, why))
+    }
+
     /// Authorizes an action on one of the job's paths, in one of its two parts.
     pub(super) fn authorize<A: Action>(
         self,
@@ -104,7 +175,7 @@ impl HomeMove {
     pub(super) fn check(self, view: &SystemView) -> Result<(), Failure> {
         let (user, heir) = (view.user(RecordId(self.user))?, view.user(RecordId(self.heir))?);
         let is_leaving = user.is_none_or(|it| it.disabled && it.heir == self.heir.as_slice());
-        if is_leaving && heir.is_some_and(|heir| !heir.disabled) {
+        if self.is_spreading() || is_leaving && heir.is_some_and(|heir| !heir.disabled) {
             return Ok(());
         }
         let why = "the user has meanwhile been enabled, or the heir has been disabled";
@@ -121,8 +192,8 @@ impl HomeMove {
             let job = view.job(job_id(&listed))?.unwrap_or_default();
             let parameters =
                 TransferParameters::from_json(&job.parameters_json).unwrap_or_default();
-            let is_same =
-                parameters.home_move.is_some_and(|it| (it.user, it.from) == (self.user, self.from));
+            let hand_over = parameters.home_move.filter(|it| !it.is_spreading());
+            let is_same = hand_over.is_some_and(|it| (it.user, it.from) == (self.user, self.from));
             match (is_same, has_ended(&job)) {
                 (true, true) => Box::pin(leftovers::delete(service, job_id(&job))).await?,
                 (true, false) => wait(caller, job_id(&job)).await?,

@@ -13,6 +13,7 @@ use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 
 use super::claimed_job::ClaimedJob;
 use super::duplicates::{by_id, return_source};
+use super::home_route::{self, RouteChange};
 use super::position::JobPosition;
 use super::remove_source::hidden_source_path;
 use super::staged_copy::staged_path;
@@ -40,7 +41,7 @@ pub(super) async fn sweep(service: &Service, swept_until: &mut u64) -> Result<()
         }
     }
     *swept_until = begun_at;
-    Ok(())
+    Box::pin(home_route::reopen_orphans(service)).await
 }
 
 /// Deletes the leftovers of a job if it was stopped or has failed.
@@ -54,7 +55,10 @@ pub(super) async fn delete(service: &Service, id: RecordId) -> Result<(), Failur
     let position = JobPosition::parse(&job.position_json).unwrap_or_default();
     let is_recovered =
         view.group(GroupId::SYSTEM)?.is_some_and(|it| it.generation > job.generation);
-    if !position.is_started() && !is_recovered {
+    let route_change = RouteChange::of(service, &job);
+    if let Some(change) = route_change {
+        Box::pin(change.stop()).await?;
+    } else if !position.is_started() && !is_recovered {
         return Ok(());
     }
     // The job's workspaces may be gone, so its paths do not tell which datasources it used.
@@ -67,6 +71,9 @@ pub(super) async fn delete(service: &Service, id: RecordId) -> Result<(), Failur
         result = result.and(delete_in(service, *datasource, &job, &position).await);
     }
     result?;
+    if let Some(change) = route_change {
+        Box::pin(change.clean_up(&job, &position)).await?;
+    }
     close_folders(service, (id, position.item), &datasources).await;
     Ok(())
 }
@@ -115,7 +122,16 @@ async fn delete_in(
     if side.stat(source.clone()).await?.is_none() || return_source(service, job, position).await? {
         return Ok(());
     }
+    let route_change = RouteChange::of(service, job);
+    if let Some(change) = route_change
+        && !Box::pin(change.goes_on()).await?
+    {
+        return Ok(());
+    }
     Box::pin(arrival::complete(service, job, position)).await?;
+    if let Some(change) = route_change {
+        Box::pin(change.switch()).await?;
+    }
     delete_if_exists(side, source).await
 }
 

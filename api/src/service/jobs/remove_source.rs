@@ -22,9 +22,12 @@ use super::endpoints::TransferEndpoints;
 use super::position::JobPosition;
 use super::record::derived_id;
 use super::steps::step;
+use super::unrestricted::Unrestricted;
+use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::id_bytes;
+use crate::service::paths::place::Place;
+use crate::service::{id_bytes, required};
 
 /// The outcome of trying to remove a move's source.
 #[derive(Debug)]
@@ -53,11 +56,16 @@ pub(super) async fn remove_source(
     let hidden = OpenHidden { entry: hidden(running, position) };
     step(running, removal, tree_command::What::OpenHidden(hidden)).await?;
     let entry = position.source_bytes();
+    let guard = match endpoints.home_move {
+        Some(home) if home.is_spreading() => Some(while_running(running, removal, position).await?),
+        Some(_) | None => None,
+    };
     let mut is_decided = true;
     for _ in 0..=limits::JOB_TRIES {
         let Some(removal) = &endpoints.removal else { return Ok(SourceRemoval::Removed) };
         let place = removal.subject().entry();
-        let batch = removal_steps(place.clone(), running, position);
+        let mut batch = removal_steps(place.clone(), running, position);
+        batch.steps.splice(0..0, guard.clone());
         let refused = match step(running, removal, tree_command::What::Batch(batch)).await {
             Ok(_done) => return Ok(SourceRemoval::Removed),
             Err(failure) => failure,
@@ -98,6 +106,23 @@ pub(super) fn source_changed() -> Failure {
         ErrorCode::Conflict,
         "it was changed during the move, and was left where it is; try again",
     )
+}
+
+/// Returns a step that fails once somebody has cleaned up after the job, and opened its folder again.
+async fn while_running(
+    running: &ClaimedJob,
+    removal: &Authorized<WriteTree, Place>,
+    position: &JobPosition,
+) -> Result<BatchStep, Failure> {
+    let path = EntryPath::new(hidden(running, position), Vec::new());
+    let side = Unrestricted::new(running.service(), removal.subject().datasource());
+    let etags_any = vec![required(side.stat(path.clone()).await?, "hidden folder")?.etag];
+    // If the job still runs now, the ETag was read before anybody cleaned up.
+    running.save().await?;
+    fail::fail_point!("home-before-removal");
+    let condition = Some(Precondition { etags_any, ..Precondition::default() });
+    let still = HoldsStill { path: Some(path), condition, ..HoldsStill::default() };
+    Ok(BatchStep { what: Some(batch_step::What::HoldsStill(still)) })
 }
 
 fn removal_steps(place: EntryPath, running: &ClaimedJob, position: &JobPosition) -> TreeBatch {

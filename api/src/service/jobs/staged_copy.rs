@@ -23,6 +23,7 @@ use skep_placement::ids::{EntryId, RecordId};
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
+use super::home_route::RouteChange;
 use super::position::JobPosition;
 use super::record::{JobKind, derived_id};
 use super::steps::{step, transfer_step};
@@ -180,6 +181,10 @@ impl<'a> StagedCopy<'a> {
             // before linking.
             self.endpoints.check_removable(self.running).await?;
             self.catch_up(position).await?;
+            if let Some(change) = RouteChange::of(self.running.service(), &self.running.job) {
+                Box::pin(change.close(self.running, position.source_bytes())).await?;
+                Box::pin(self.catch_up(position)).await?;
+            }
         } else if is_folder(self.source) {
             self.check_staged_count(position).await?;
         }

@@ -16,6 +16,7 @@ use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
+use super::home_route::RouteChange;
 use super::move_across::move_across;
 use super::position::{JobPosition, MoveRoute};
 use super::record::{JobKind, TransferParameters, derived_id};
@@ -37,6 +38,14 @@ use crate::service::sharing::hand_over::after_job::give_shares;
 /// Processes all remaining items.
 pub(super) async fn run(running: &ClaimedJob, kind: JobKind) -> Result<(), Failure> {
     let parameters = TransferParameters::from_json(&running.job.parameters_json)?;
+    let route_change = RouteChange::of(running.service(), &running.job);
+    if let Some(change) = route_change.filter(|_| !running.position().is_started())
+        && Box::pin(change.begin(running)).await?
+    {
+        let parts = parameters.home_move.map(|home| DatasourceId(home.from));
+        leftovers::close_folders(running.service(), (running.id(), 0), parts.as_slice()).await;
+        return Ok(());
+    }
     let items = parameters.nodes.len();
     let mut dropped_versions = false;
     while let Some(node) = parameters.nodes.get(running.position().item) {
@@ -56,7 +65,9 @@ pub(super) async fn run(running: &ClaimedJob, kind: JobKind) -> Result<(), Failu
         }
     }
     recoveries::check(running).await?;
-    if let Some(moved) = parameters.home_move {
+    if let Some(change) = route_change {
+        Box::pin(change.check_switched()).await?;
+    } else if let Some(moved) = parameters.home_move {
         Box::pin(give_shares(running.service(), moved, &running.context())).await?;
     }
     let incomplete = running.position().incomplete_items;

@@ -37,6 +37,11 @@ pub fn home_name(user: RecordId) -> String {
     user.to_string()
 }
 
+/// Returns the failure of a request whose home is closed for a move.
+pub(crate) fn moving_home() -> Failure {
+    Failure::new(ErrorCode::Unavailable, "these files are moving to other nodes; try again shortly")
+}
+
 /// A place in a workspace as one user sees it.
 #[derive(Clone, Debug)]
 pub struct Place {

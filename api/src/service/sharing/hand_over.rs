@@ -245,6 +245,10 @@ fn in_part(
     user: &UserRecord,
 ) -> Result<WorkspaceRoot, Failure> {
     let datasource = view.part_of_home(homes, record_id(&user.id))?.0;
+    let part = view.shared_datasource(DatasourceId(datasource))?;
+    if part.is_some_and(|part| part.closed_homes.iter().any(|closed| closed.user == user.id)) {
+        return Err(crate::service::paths::place::moving_home());
+    }
     Ok(WorkspaceRoot { datasource, ..homes.clone() })
 }
 
@@ -402,7 +406,14 @@ async fn move_home(
         } else {
             let (user, heir) = (record_id(&step.user).0, record_id(&step.heir).0);
             let (from, to) = (from.datasource, root.datasource);
-            let moving = HomeMove { user, heir, from, to, keeps_links: step.keeps_links };
+            let moving = HomeMove {
+                user,
+                heir,
+                from,
+                to,
+                keeps_links: step.keeps_links,
+                closes_first: false,
+            };
             moving.run(caller, &name).boxed().await
         };
         match moved {

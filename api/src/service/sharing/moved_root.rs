@@ -67,12 +67,14 @@ impl MovedEntry {
             shared_at: self.hidden_until(view, old)?,
             ..old.clone()
         };
-        // If the owner's whole home has moved, the hand-over decides about the share.
+        // If the owner's whole home has moved to an heir, the hand-over decides about the share.
         let has_home_moved = root
             .above
             .iter()
             .any(|it| *it != old.from_root && lineage::are_related(it, &old.from_root));
-        if !(has_home_moved && owner.disabled) && works(&was, &roots::target(&was))? {
+        let is_at_home = self.successor.names.first() == Some(&home_name(record_id(&owner.id)));
+        if !(has_home_moved && owner.disabled && !is_at_home) && works(&was, &roots::target(&was))?
+        {
             for way in self.ways(view, share, &root)? {
                 if works(&way, &roots::target(&way))? {
                     root = way;

@@ -19,7 +19,7 @@ const LAYERS: [&[&str]; 6] = [
         "secret",
     ],
     &["app", "auth", "connectors", "search", "service", "thumbnails"],
-    &["exchange", "office", "scanning", "undo", "webhooks"],
+    &["exchange", "office", "scanning", "spreading", "undo", "webhooks"],
     PROTOCOLS,
     &["pages", "sync"],
     &["server"],

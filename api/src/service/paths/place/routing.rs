@@ -4,8 +4,10 @@
 //! workspace above the spaces, each space of a further part acts as a root of its own: it has its
 //! own recycle bin and feed, and cannot be moved.
 
+use bytes::Bytes;
+use skep_metadata::state::lineage;
 use skep_metadata::system_view::SystemView;
-use skep_placement::ids::DatasourceId;
+use skep_placement::ids::{DatasourceId, RecordId};
 
 use super::{Place, has_named_roots};
 use crate::auth::authenticator::SignedIn;
@@ -50,6 +52,30 @@ impl Place {
             };
         }
         Ok(self)
+    }
+
+    /// Returns true if the place lies in a home that is closed for a move, or has left its part.
+    pub(crate) fn is_moving(&self, view: &SystemView) -> Result<bool, Failure> {
+        if self.is_top_level() {
+            return Ok(false);
+        }
+        let part = view.shared_datasource(self.datasource())?;
+        let Some(part) = part.filter(|part| part.is_spread) else { return Ok(false) };
+        let root = self.root_record();
+        let (user, route) = match (self.route, self.home_of, self.first_name()) {
+            (PartRoute::Home(_), Some(user), _) => (user, view.part_of_home(root, user)?),
+            (PartRoute::OnePart(_), _, Some(name)) => match name.parse::<RecordId>() {
+                Ok(user) => (user, view.part_of_space(part.whole(), name)?),
+                Err(_no_home) => return Ok(false),
+            },
+            _ => {
+                let above = || root.above.iter().chain([&root.from_root]);
+                let is_below = |home: &Bytes| above().any(|it| lineage::are_related(it, home));
+                let mut homes = part.closed_homes.iter().map(|closed| &closed.entry);
+                return Ok(homes.any(|home| !home.is_empty() && is_below(home)));
+            }
+        };
+        Ok(route != self.datasource() || part.closed_homes.iter().any(|it| it.user == user.0[..]))
     }
 
     /// Like [`Place::roots`], with a place for each part of a root above the spaces.

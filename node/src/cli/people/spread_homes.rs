@@ -1,0 +1,156 @@
+//! `skep datasource spread-homes`: moves existing homes to the other parts of their datasource.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::rest::{RestTarget, items};
+use super::table::{self, Column, text};
+use crate::cli::errors::CliError;
+use crate::cli::output;
+
+const AFTER_HELP: &str = "\
+People work on while their homes are copied. At the end of its move, a home and its shares answer
+503 for a moment. If the command is interrupted, run it again.
+
+Examples:
+  skep datasource spread-homes personal --dry-run --config skep.toml
+  skep datasource spread-homes personal --user ana --config skep.toml";
+
+const WHAT_ENDS: &str = "\
+a moved home keeps its versions, recycle bins, shares, comments and denials. Its time travel, undo
+and feed of changes begin again, so webhooks send `resync`. Its entries get new ids, so tokens that
+are scoped to one must be made again. Unfinished uploads start over";
+
+const COLUMNS: [Column; 5] = [
+    ("user", "/Login", text),
+    ("from", "/From", text),
+    ("to", "/To", text),
+    ("files", "/Files", text),
+    ("size", "/Bytes", |bytes| output::bytes(bytes.as_u64().unwrap_or(0))),
+];
+
+/// The time for a plan, which asks for the size of each home.
+const PLAN_PATIENCE: Duration = Duration::from_secs(600);
+/// The seconds for which the command waits for new parts.
+const PARTS_WAIT_SECONDS: u32 = 300;
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(in crate::cli) struct SpreadHomesArguments {
+    #[command(flatten)]
+    target: RestTarget,
+    /// Name of a spread datasource.
+    name: String,
+    /// Moves only this user's home, to the other part that has the fewest.
+    #[arg(long, value_name = "LOGIN")]
+    user: Option<String>,
+    /// Closes each home during its whole copy, for one that changes too often to be moved.
+    #[arg(long)]
+    close_first: bool,
+    /// Lists the moves and what they end, and changes nothing.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(in crate::cli) fn run(arguments: &SpreadHomesArguments) -> Result<(), CliError> {
+    let target = &arguments.target;
+    let mut plan = settled_plan(arguments)?;
+    if arguments.dry_run {
+        print_plan(target, &plan);
+        return Ok(());
+    }
+    let total = plan["Total"].as_u64().unwrap_or(0);
+    let mut tried = BTreeSet::new();
+    let mut moved = Vec::new();
+    let mut failed = Vec::new();
+    loop {
+        let tried_before = tried.len();
+        for planned in items(&plan["Moves"]) {
+            let login = text(&planned["Login"]);
+            if !tried.insert(login.clone()) {
+                continue;
+            }
+            let title = format!("{} of {total}: {login} to {}", tried.len(), text(&planned["To"]));
+            match move_home(arguments, planned, &title) {
+                Ok(()) => moved.push(planned.clone()),
+                Err(error) => {
+                    output::note(&format!("{title}: {error}"));
+                    failed.push(json!({"Login": login, "Error": error.to_string()}));
+                }
+            }
+        }
+        if tried.len() == tried_before || tried.len() as u64 >= total {
+            break;
+        }
+        plan = settled_plan(arguments)?;
+    }
+    let sentence = format!("moved {} of {total} homes", moved.len());
+    target.report(&json!({"Moved": moved, "Failed": failed}), &sentence);
+    if failed.is_empty() {
+        return Ok(());
+    }
+    Err(CliError::failed(
+        "some moves have failed; run the command again, with --close-first for busy homes",
+    ))
+}
+
+/// Returns the plan for the parts that the datasource will have.
+fn settled_plan(arguments: &SpreadHomesArguments) -> Result<Value, CliError> {
+    let login = arguments.user.as_deref().unwrap_or_default();
+    let request = json!({"Datasource": arguments.name, "Login": login});
+    for waited in 0..PARTS_WAIT_SECONDS {
+        let target = arguments.target.waiting(PLAN_PATIENCE);
+        let plan = target.call("POST /a/skep/spread/plan", &request)?;
+        if plan["AwaitsParts"] != true {
+            return Ok(plan);
+        }
+        if waited == 0 {
+            output::note("waiting for the new parts");
+        }
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    Err(CliError::failed("the new parts are not ready; `skep status` shows their groups"))
+}
+
+fn print_plan(target: &RestTarget, plan: &Value) {
+    if target.json {
+        output::line(format!("{plan:#}"));
+        return;
+    }
+    let moves = items(&plan["Moves"]);
+    table::print(moves, &COLUMNS, "no home needs to move");
+    if !moves.is_empty() {
+        output::line(format!("homes that would move: {}", plan["Total"]));
+        output::note(WHAT_ENDS);
+    }
+}
+
+fn move_home(
+    arguments: &SpreadHomesArguments,
+    planned: &Value,
+    title: &str,
+) -> Result<(), CliError> {
+    let target = &arguments.target;
+    let bar = output::permille_bar();
+    bar.set_message(title.to_owned());
+    let mut request = json!({"Login": planned["Login"], "To": planned["To"], "Job": ""});
+    request["CloseFirst"] = arguments.close_first.into();
+    let result = loop {
+        match target.call("POST /a/skep/spread/move", &request) {
+            Ok(state) if state["Job"] == "" => break Ok(()),
+            Ok(state) => {
+                bar.set_position(state["Permille"].as_u64().unwrap_or(0));
+                request["Job"] = state["Job"].clone();
+            }
+            Err(error) => break Err(error),
+        }
+    };
+    bar.finish_and_clear();
+    if result.is_ok() && !target.json {
+        output::line(title);
+    }
+    result
+}
