@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
-use serde_json::Value;
+use reqwest::Method;
+use serde_json::{Value, json};
 
 use super::faults::{InjectedFault, LOG_REFUSED};
 use super::lived_in::{self, stock::Stock};
@@ -26,6 +27,7 @@ use super::{eventually, require, say, verdict};
 /// The time for which all faults of a run are in force. It is usually longer than an election
 /// takes.
 const HOLD_MILLISECONDS: std::ops::Range<u64> = 1_000..3_500;
+const HOME_MOVE: &str = "/a/skep/spread/move";
 
 struct Series<'a> {
     options: &'a RunnerOptions,
@@ -205,6 +207,7 @@ impl Series<'_> {
         if self.grows() {
             self.testbed.add_node().await.map_err(Failed)?;
         }
+        let home_move = if self.options.basic.grow { self.begin_home_move().await? } else { None };
         let began = Instant::now();
         let faults = if judges_liveness {
             let outages = record.outages.insert(Outages::default());
@@ -215,6 +218,9 @@ impl Series<'_> {
             self.overlap(plan, victims, workload, &before, random).await?
         };
         self.testbed.wait_until_ready().await.map_err(Failed)?;
+        if let Some(request) = home_move {
+            self.finish_home_move(request).await.map_err(Failed)?;
+        }
         self.judge_recovery(workload, began, record).await.map_err(Failed)?;
         if let Some(drain) = faults.iter().find(|fault| fault.kind == Basic(FaultKind::Drain)) {
             drain.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
@@ -223,6 +229,35 @@ impl Series<'_> {
         }
         work(operations.max(workload.answered() + operations / 10)).await?;
         Ok(faults)
+    }
+
+    /// Lets the home of one of the ordinary users begin to move, so that the faults hit its job.
+    async fn begin_home_move(&self) -> Result<Option<Value>, RunVerdict> {
+        let mut users = self.owners.iter().skip(1).cycle();
+        let Some(user) = users.nth(self.workloads.len()) else { return Ok(None) };
+        let client = self.owners[0].at(&self.testbed.hosts[0].client);
+        // A move copies the home as it was at its start.
+        let keep = "datasource set personal --history 10m --policy keep-all";
+        self.testbed.operate(keep).await.map_err(Failed)?;
+        let asked = json!({"Datasource": "personal", "Login": user.login});
+        let plan = workload::call(&client, Method::POST, "/a/skep/spread/plan", &asked).await;
+        let request = json!({"Login": user.login, "To": plan.map_err(Failed)?["Moves"][0]["To"]});
+        // The answer would come only when the job has ended, or after seconds.
+        let begun = workload::call(&client, Method::POST, HOME_MOVE, &request);
+        let _still_moving = tokio::time::timeout(Duration::from_millis(300), begun).await;
+        Ok(Some(request))
+    }
+
+    /// Asks for the move until the home is in its new part. Faults and writes can make a job fail.
+    async fn finish_home_move(&self, mut request: Value) -> Result<(), String> {
+        request["CloseFirst"] = true.into();
+        let client = self.owners[0].at(&self.testbed.hosts[0].client);
+        eventually("the move of a home", async || {
+            let state = workload::call(&client, Method::POST, HOME_MOVE, &request).await?;
+            require(state["Job"] == "", state)
+        })
+        .await?;
+        self.testbed.operate("datasource set personal --history 1s --policy none").await.map(drop)
     }
 
     /// Checks that a lived-in cluster recovers from the faults that `began`, while clients work.

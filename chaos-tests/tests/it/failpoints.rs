@@ -47,6 +47,7 @@ async fn death_at_every_failpoint_loses_nothing() {
         return;
     }
     names.retain(|name| !is_recovery_failpoint(name) && !crate::moving::is_step(name));
+    names.retain(|name| !name.starts_with("home-"));
     names.retain(|name| !crate::self_repair::STEPS.contains(&name.as_str()));
     names.retain(|name| !name.starts_with("multipart-"));
     names.retain(|name| is_long_run() || !ONLY_IN_LONG_RUN.contains(&name.as_str()));

@@ -51,6 +51,7 @@ mod retention;
 mod s3;
 mod search_speed;
 mod self_repair;
+mod spread_homes;
 mod surroundings;
 mod tree;
 mod upgrade;

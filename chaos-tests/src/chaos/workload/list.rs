@@ -1,7 +1,7 @@
 //! A list to which clients append: the comments on a folder, over the chat's WebSocket.
 
 use futures_util::{SinkExt, StreamExt};
-use reqwest::StatusCode;
+use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -16,7 +16,11 @@ use crate::client::Outcome;
 /// The length at which a list stops growing, so that one page of the chat's history holds it.
 const LENGTH_MAX: usize = 60;
 
-struct CommentSocket(WebSocketStream<TcpStream>);
+struct CommentSocket {
+    stream: WebSocketStream<TcpStream>,
+    /// The id of the folder, which changes when its home moves.
+    room: String,
+}
 
 impl Visit<'_> {
     pub(super) async fn read_list(&self) -> Result<Vec<u64>, String> {
@@ -38,7 +42,7 @@ impl Visit<'_> {
         let mut socket = self.ask_room("JOIN").await?;
         require(socket.receive().await?["@type"] == "ROOM_UPDATE", "the room is closed")?;
         let (number, called) = (self.workload.fresh_number(), self.workload.now());
-        let (room, comment) = (&self.site().folder_id, number.to_string());
+        let (room, comment) = (&socket.room, number.to_string());
         let message = json!({"RoomUuid": room, "Message": comment, "Info": {"ClientId": comment}});
         let posted = async {
             socket.send(json!({"@type": "POST", "Message": message})).await?;
@@ -69,22 +73,32 @@ impl Visit<'_> {
             stream.set_nodelay(true).map_err(text)?;
             client_async(format!("ws://{address}/ws/chat"), stream).await.map_err(text)
         };
-        let mut socket = CommentSocket(timeout(REQUEST_LIMIT, opening).await.map_err(text)??.0);
+        let room = self.folder_id().await?;
+        let stream = timeout(REQUEST_LIMIT, opening).await.map_err(text)??.0;
+        let mut socket = CommentSocket { stream, room };
         socket.send(json!({"@type": "subscribe", "jwt": self.site().owner.token})).await?;
-        let room = json!({"Type": "NODE", "RoomTypeObject": self.site().folder_id});
+        let room = json!({"Type": "NODE", "RoomTypeObject": socket.room});
         socket.send(json!({"@type": request, "Room": room})).await?;
         Ok(socket)
+    }
+
+    async fn folder_id(&self) -> Result<String, String> {
+        let site = self.site();
+        let path = format!("/a/tree/stat/{}", site.folder);
+        let found = self.client.rest(&site.owner.token, Method::GET, &path, None);
+        let (_status, found) = timeout(REQUEST_LIMIT, found).await.map_err(text)??;
+        super::field(&found["Node"], "Uuid")
     }
 }
 
 impl CommentSocket {
     async fn send(&mut self, frame: Value) -> Result<(), String> {
-        self.0.send(Message::text(frame.to_string())).await.map_err(text)
+        self.stream.send(Message::text(frame.to_string())).await.map_err(text)
     }
 
     async fn receive(&mut self) -> Result<Value, String> {
         loop {
-            let next = timeout(REQUEST_LIMIT, self.0.next()).await.map_err(text)?;
+            let next = timeout(REQUEST_LIMIT, self.stream.next()).await.map_err(text)?;
             if let Message::Text(frame) = next.ok_or("the socket has closed")?.map_err(text)? {
                 return serde_json::from_str(&frame).map_err(text);
             }

@@ -14,7 +14,7 @@ const HOMES: usize = 6;
 pub(crate) struct SiteOwner {
     pub(crate) root: &'static str,
     pub(super) token: String,
-    login: String,
+    pub(crate) login: String,
 }
 
 impl SiteOwner {
@@ -45,7 +45,6 @@ impl SiteOwner {
 pub(super) struct KeySite {
     pub(super) owner: SiteOwner,
     pub(super) folder: String,
-    pub(super) folder_id: String,
     /// The hash of the folder's public link.
     pub(super) link: String,
 }
@@ -65,15 +64,8 @@ impl KeySite {
             paths.map(|path| json!({"Path": path, "Type": "COLLECTION"})).collect();
         let folders = json!({"Nodes": nodes, "Recursive": true});
         call(client, Method::POST, "/a/tree/create", &folders).await?;
-        let found =
-            call(client, Method::POST, "/a/tree/stats", &json!({"NodePaths": [folder]})).await?;
         let link = json!({"RootNodes": [{"Path": folder}], "Permissions": ["Download"]});
         let link = call(client, Method::PUT, "/a/share/link", &json!({"ShareLink": link})).await?;
-        Ok(Self {
-            owner: owner.clone(),
-            folder,
-            folder_id: field(&found["Nodes"][0], "Uuid")?,
-            link: field(&link, "LinkHash")?,
-        })
+        Ok(Self { owner: owner.clone(), folder, link: field(&link, "LinkHash")? })
     }
 }
