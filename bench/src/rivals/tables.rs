@@ -71,8 +71,9 @@ fn promises(versions: &[String]) -> StudyTable {
     StudyTable {
         title: "What each store does",
         legend: "Whether a store, as it is set up here, syncs a write before it answers, and \
-                 encrypts the traffic\nbetween its nodes. Clients use plain HTTP. In the rows with \
-                 TLS, all stores encrypt every hop,\nexcept that Garage cannot serve TLS to clients.",
+                 encrypts the traffic\nbetween its nodes. Clients use plain HTTP. In the rows \
+                 with TLS, all stores encrypt every hop,\nexcept that Garage cannot serve TLS \
+                 to clients.",
         header: vec!["store", "redundancy", "syncs", "encrypts"],
         lines,
     }

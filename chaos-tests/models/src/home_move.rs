@@ -5,8 +5,8 @@
 //! pause before any step, and the job may be stopped at any time. Then a sweeper cleans up, while
 //! the worker goes on.
 //!
-//! **Abstracted.** Groups are atomic objects. A home is the set of its writes, and copying it is one
-//! step. Recoveries are left out.
+//! **Abstracted.** Groups are atomic objects. A home is the set of its writes, and copying it is
+//! one step. Recoveries are left out.
 //!
 //! **Invariants.** While the home is open, its route leads to every acknowledged write. A read
 //! shows all writes that were acknowledged before it. In the end, the home is open.

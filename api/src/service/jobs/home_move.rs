@@ -125,7 +125,7 @@ impl HomeMove {
         Ok(Some(job_id(&queued.await?.job)))
     }
 
-    /// Waits briefly for a job that spreads a home. Returns its permille, or `None` once it is done.
+    /// Waits briefly for a job that spreads a home. Returns its permille, or `None` at its end.
     pub(crate) async fn spreading_progress(
         caller: &Caller,
         id: RecordId,

@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //! - Before its source is hidden, the old part rejects all that was authorized before the closing.
-//! - A hidden source is deleted only after the switch, and a copy only while its source is in place.
+//! - A hidden source is deleted only after the switch, and a copy only if its source is in place.
 //! - A job that has ended can no longer hide the source once the home is open again.
 
 use bytes::Bytes;

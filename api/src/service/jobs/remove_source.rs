@@ -108,7 +108,7 @@ pub(super) fn source_changed() -> Failure {
     )
 }
 
-/// Returns a step that fails once somebody has cleaned up after the job, and opened its folder again.
+/// Returns a step that fails once a clean-up after the job has opened its folder again.
 async fn while_running(
     running: &ClaimedJob,
     removal: &Authorized<WriteTree, Place>,

@@ -25,7 +25,9 @@ impl StagedCopy<'_> {
     /// Applies the source's recent changes to the staged folder. The copy may still be behind
     /// afterwards; removing the source performs the final check.
     pub(super) async fn catch_up(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
-        for _ in 0..ROUNDS {
+        // A home that is spread will be closed, so it need not be chased.
+        let is_spread = self.endpoints.home_move.is_some_and(|home| home.is_spreading());
+        for _ in 0..if is_spread { 1 } else { ROUNDS } {
             if position.until == 0 {
                 // Look the source up by path, because rights were checked for that path. A lookup
                 // by id would still find the source after it was moved to a workspace that the
