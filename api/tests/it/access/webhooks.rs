@@ -36,7 +36,7 @@ async fn state(office: &Office, hook: &str, holds: impl Fn(&Value) -> bool) -> V
 
 async fn expect(office: &Office, receiver: &FakeReceiver, lines: &[&str]) {
     office.node.eventually("the deliveries", async || receiver.lines().len() >= lines.len()).await;
-    assert_eq!(receiver.lines(), lines);
+    assert_eq!(receiver.lines(), lines, "the deliveries");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -70,7 +70,7 @@ impl FakeReceiver {
             let signed =
                 format!("{}.{}.{body}", headers["webhook-id"], headers["webhook-timestamp"]);
             let signature = STANDARD.encode(hmac::sign(&key, signed.as_bytes()));
-            assert_eq!(headers["webhook-signature"], format!("v1,{signature}"));
+            assert_eq!(headers["webhook-signature"], format!("v1,{signature}"), "the signature");
             let message: Value = serde_json::from_str(body).expect("JSON");
             lines.extend((message["type"] == "resync").then(|| "resync".to_owned()));
             lines.extend(message["data"]["changes"].as_array().into_iter().flatten().map(line));
