@@ -2,7 +2,7 @@
 //! cannot be installed.
 
 use super::counts::TestCounts;
-use super::{StepStatus, steps};
+use super::{StepStatus, deployment_tools, steps};
 use crate::cli::TestOptions;
 use crate::fault::Fault;
 use crate::packages;
@@ -38,6 +38,7 @@ pub(super) fn run(
             };
             let mut command = npm.command(&["run", "e2e"]);
             command.env("SKEP_CHROMIUM", chromium);
+            command.env("SKEP_TOOLS_PATH", deployment_tools::search_path()?);
             steps::count_tests(command, options, counts).map(StepStatus::of)
         }
     }
