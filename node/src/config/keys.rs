@@ -251,7 +251,8 @@ pub(super) const SECTIONS: &[Section] = &[
                 "write_buffer_mib",
                 "64",
                 "Buffer for metadata that is logged but not yet flushed to its database, in MiB \
-                 (8 to 65536).",
+                 (8 to 65536).\n\
+                 If unset, it grows in proportion beyond 4 GiB of memory, up to 512.",
             ),
             optional(
                 "index_cache_mib",

@@ -9,8 +9,10 @@ use super::{LaterConfig, MemoryConfig, machine_memory};
 const MIB: u64 = 1 << 20;
 /// Below this memory, unset sizes shrink in proportion.
 const SHRINK_BELOW_MIB: u64 = 2048;
-/// Above this memory, unset caches grow in proportion.
+/// Above this memory, unset caches and write buffers grow in proportion.
 const GROW_ABOVE_MIB: u64 = 4096;
+/// The largest unset size of the write buffers. It gives sixteen busy groups 32 MiB each.
+const WRITE_BUFFER_MIB_MAX: u64 = 512;
 /// The memory below which a node is at risk, whatever its sizes are.
 const NODE_MIB_MIN: u64 = 256;
 /// The least memory that must be left beside the sizes of `[memory]`.
@@ -76,7 +78,9 @@ impl MemoryPlan {
     pub(super) fn read(self, source: &mut Source) -> MemoryConfig {
         let budget = source.number("memory.budget_mib", 32..=65_536, self.buffer_mib(192).max(32));
         let cache = source.number("memory.block_cache_mib", 8..=1_048_576, self.cache_mib(128));
-        let buffer = source.number("memory.write_buffer_mib", 8..=65_536, self.buffer_mib(64));
+        // Each group bounds its own buffers, so this is only filled if many are busy.
+        let buffer_mib = self.cache_mib(64).min(WRITE_BUFFER_MIB_MAX);
+        let buffer = source.number("memory.write_buffer_mib", 8..=65_536, buffer_mib);
         MemoryConfig {
             budget_bytes: MIB * budget,
             block_cache_bytes: MIB * cache,
@@ -123,7 +127,8 @@ mod tests {
             (1024, [96, 64, 32, 32, 512], 1),
             (2048, [192, 128, 64, 64, 512], 2),
             (4096, [192, 128, 64, 64, 512], 3),
-            (16_384, [192, 512, 64, 256, 512], 3),
+            (16_384, [192, 512, 256, 256, 512], 3),
+            (65_536, [192, 2048, 512, 1024, 512], 3),
         ] {
             let plan = MemoryPlan { usable_mib };
             let (memory, later) = sizes(plan, &example());
