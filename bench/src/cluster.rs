@@ -284,6 +284,11 @@ impl BenchCluster {
         serde_json::from_str(&text).map_err(|error| Fault::io("parse", "the status", error))
     }
 
+    /// Fails if the status reports replicas whose checksums differ at the same entry.
+    pub(crate) async fn check_replicas(&self) -> Result<(), Fault> {
+        divergence(&self.api_status().await?).map_or(Ok(()), |warning| Err(Fault::new(warning)))
+    }
+
     /// Returns each node's role in the group of the first datasource.
     pub(crate) async fn roles(&self) -> Result<Vec<NodeRole>, Fault> {
         let status = self.api_status().await?;
@@ -405,6 +410,11 @@ fn leader_of(status: &Value) -> Option<u64> {
     first_group(status)?["leader"].as_u64()
 }
 
+fn divergence(status: &Value) -> Option<&str> {
+    let mut warnings = status["warnings"].as_array()?.iter().filter_map(Value::as_str);
+    warnings.find(|warning| warning.starts_with("THE REPLICAS OF GROUP"))
+}
+
 fn first_group(status: &Value) -> Option<&Value> {
     let name = &status["datasources"][0]["name"];
     status["groups"].as_array()?.iter().find(|group| group["name"] == *name)
@@ -449,7 +459,14 @@ impl Drop for BenchCluster {
 mod tests {
     use serde_json::json;
 
-    use super::{is_formed, leader_of};
+    use super::{divergence, is_formed, leader_of};
+
+    #[test]
+    fn only_differing_replicas_fail_a_row() {
+        let differing = "THE REPLICAS OF GROUP 2 DIFFER at entry 128: nodes 1, 2 against 3";
+        assert_eq!(divergence(&json!({"warnings": ["n3 is silent", differing]})), Some(differing));
+        assert_eq!(divergence(&json!({"warnings": ["n3 is silent"]})), None);
+    }
 
     #[test]
     fn the_leader_of_the_first_datasource_is_found() {

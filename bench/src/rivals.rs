@@ -122,7 +122,8 @@ pub(crate) async fn study(
                         DuelStage::start(options, rival, programs, tls).await?
                     }
                 };
-                match duel(options, rival, row, &own.sides, &mut own.data).await {
+                let found = duel(options, rival, row, &own.sides, &mut own.data).await;
+                match own.skep.check_replicas().await.and(found) {
                     Ok(found) => {
                         duels.push(found);
                         stage = Some(own);
@@ -143,7 +144,8 @@ struct DuelStage {
     /// Skep through WebDAV and REST, Skep through S3, and the rival.
     sides: [Side; 3],
     data: [PreparedData; 2],
-    _clusters: (BenchCluster, RivalCluster),
+    skep: BenchCluster,
+    _rival: RivalCluster,
 }
 
 impl DuelStage {
@@ -160,7 +162,7 @@ impl DuelStage {
             ours.serve_tls(&certificate).await?;
         }
         let sides = [ours.side(), s3::side_of(&ours.side()).await?.0, theirs.side()?];
-        Ok(Self { sides, data: Default::default(), _clusters: (ours, theirs) })
+        Ok(Self { sides, data: Default::default(), skep: ours, _rival: theirs })
     }
 }
 

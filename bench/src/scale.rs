@@ -25,7 +25,7 @@ use crate::fault::Fault;
 use crate::output;
 use crate::results::Results;
 use crate::study::Study;
-use catalog::{ClusterShape, RATE_AIMS, RequestMix, SHAPES, ScaleLoad, ScaledStore};
+use catalog::{ClusterShape, MOVED_AIM, RATE_AIMS, RequestMix, SHAPES, ScaleLoad, ScaledStore};
 use load::LoadPair;
 use shares::CpuShares;
 use subject::ScaleSubject;
@@ -104,7 +104,9 @@ impl ScaleRun<'_> {
         output::progress(&format!("{}: starting the clusters", shape.name));
         let base_store = match shape.store {
             ScaledStore::Rival(_) => shape.store,
-            ScaledStore::Skep(_) | ScaledStore::GrownSkep => ScaledStore::Skep(&[]),
+            ScaledStore::Skep(_) | ScaledStore::GrownSkep | ScaledStore::MovedSkep => {
+                ScaledStore::Skep(&[])
+            }
         };
         let (mut scaled, mut base) = tokio::try_join!(
             Box::pin(ScaleSubject::start(self.options, shape.store, shape.nodes)),
@@ -113,7 +115,7 @@ impl ScaleRun<'_> {
         for &&load in loads {
             let row = shape.row(&load);
             let round = Duration::from_secs_f64(self.options.seconds.max(SECONDS_MIN));
-            let has_aim = RATE_AIMS.iter().any(|(name, _aim)| *name == row);
+            let has_aim = row == MOVED_AIM.row || RATE_AIMS.iter().any(|(name, _aim)| *name == row);
             // Audit lines are written in bursts, which a short measurement could miss.
             let is_long = has_aim || load.mix == RequestMix::FirstGets;
             let round = if is_long { 2 * round } else { round };
@@ -122,7 +124,9 @@ impl ScaleRun<'_> {
                 let (index_share, _base) = tokio::try_join!(scaled.index(load), base.index(load))?;
                 let pair =
                     load::measure(shares, [&scaled, &base], load, round, self.options.rounds);
-                Ok(LoadPair { index_share, ..pair.await? })
+                let pair = pair.await?;
+                tokio::try_join!(scaled.check_replicas(), base.check_replicas())?;
+                Ok(LoadPair { index_share, ..pair })
             };
             match measured.await {
                 Ok(pair) => {

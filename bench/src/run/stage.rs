@@ -114,7 +114,7 @@ impl<'a> Stage<'a> {
                 Ok(()) => self.measure(row, &mut result, bar).await,
                 Err(fault) => Err(fault),
             };
-            if let Err(fault) = measured {
+            if let Err(fault) = measured.and(self.skep.check_replicas().await) {
                 let again = format!("Run it alone with --rows {}", row.id());
                 result.fault = Some(fault.advise(again).to_string());
                 result.sides.clear();

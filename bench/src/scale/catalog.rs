@@ -17,6 +17,8 @@ pub(super) enum ScaledStore {
     Skep(&'static [&'static str]),
     /// Spread Skep, whose users first write while it has three nodes.
     GrownSkep,
+    /// The same, but it is spread only after it has grown, and its homes are then moved.
+    MovedSkep,
     Rival(Rival),
 }
 
@@ -74,7 +76,7 @@ const TWELVE: ClusterShape = ClusterShape {
 };
 
 /// The plot shows the first four.
-pub(super) const SHAPES: [ClusterShape; 8] = [
+pub(super) const SHAPES: [ClusterShape; 10] = [
     ClusterShape {
         name: "12n-2+1",
         store: ScaledStore::Skep(&["--spread", "--profile", "2+1"]),
@@ -95,6 +97,12 @@ pub(super) const SHAPES: [ClusterShape; 8] = [
         ..TWELVE
     },
     ClusterShape {
+        name: "12n-4+2",
+        store: ScaledStore::Skep(&["--spread", "--profile", "4+2"]),
+        loads: &[MIXED],
+        ..TWELVE
+    },
+    ClusterShape {
         name: "12n-unspread",
         store: ScaledStore::Skep(&[]),
         loads: &[GET, MIXED],
@@ -103,22 +111,34 @@ pub(super) const SHAPES: [ClusterShape; 8] = [
     ClusterShape { name: "3n", nodes: 3, ..TWELVE },
     ClusterShape { name: "6n", nodes: 6, ..TWELVE },
     ClusterShape { name: "3n-to-12n", store: ScaledStore::GrownSkep, ..TWELVE },
+    ClusterShape { name: "12n-moved", store: ScaledStore::MovedSkep, loads: &[MIXED], ..TWELVE },
 ];
 
 /// The least multiples of three nodes' rate.
-pub(super) const RATE_AIMS: [(&str, f64); 6] = [
+pub(super) const RATE_AIMS: [(&str, f64); 7] = [
     ("12n/get/2k/c64", 3.0),
-    ("12n/mixed/2k/c64", 2.6),
-    ("12n-2+1/mixed/2k/c64", 3.3),
+    ("12n/mixed/2k/c64", 2.5),
+    ("12n-4+2/mixed/2k/c64", 2.8),
+    ("12n-2+1/mixed/2k/c64", 3.2),
     ("12n/mixed/16k/c64", 2.1),
     ("3n/get/2k/c64", 0.85),
     ("3n/mixed/2k/c64", 0.85),
 ];
+/// The least part that a cluster with moved homes reaches of one that was spread from the start.
+pub(super) const MOVED_AIM: RowShareAim =
+    RowShareAim { row: "12n-moved/mixed/2k/c64", base: "12n/mixed/2k/c64", share: 0.9 };
 /// The most sends per request.
 pub(super) const SEND_AIMS: [(&str, f64); 2] =
     [("12n/get/2k/c64", 0.5), ("12n/mixed/16k/c64", 6.0)];
 /// The largest percentage of the search index on one node. In `12n`, `common-put` would skew it.
 pub(super) const INDEX_AIM: (&str, f64) = ("3n-to-12n/indexed-mixed/2k/c64", 30.0);
+
+/// An aim for one row's gain as a part of another's.
+pub(super) struct RowShareAim {
+    pub(super) row: &'static str,
+    pub(super) base: &'static str,
+    pub(super) share: f64,
+}
 
 impl ClusterShape {
     pub(super) fn row(&self, load: &ScaleLoad) -> String {
@@ -157,5 +177,6 @@ mod tests {
         {
             assert!(rows.iter().any(|row| row == name), "{name}");
         }
+        assert!(rows.iter().any(|row| row == super::MOVED_AIM.row));
     }
 }

@@ -48,6 +48,7 @@ impl ScaleSubject {
         let (first_nodes, flags) = match store {
             ScaledStore::Skep(flags) => (nodes, flags),
             ScaledStore::GrownSkep => (3, &["--spread"][..]),
+            ScaledStore::MovedSkep => (3, &[][..]),
             ScaledStore::Rival(rival) => return Self::start_rival(options, rival, nodes).await,
         };
         let preload = Some(Preload::build(&options.dir, None).await?);
@@ -63,6 +64,11 @@ impl ScaleSubject {
         let Office { mut cluster, users } = Office::open(cluster.await?).await?;
         for _node in first_nodes..nodes {
             cluster.add_node().await?;
+        }
+        if matches!(store, ScaledStore::MovedSkep) {
+            cluster.command(&["datasource", "spread", "personal"]).await?;
+            cluster.wait_calm().await?;
+            cluster.command(&["datasource", "spread-homes", "personal"]).await?;
         }
         let groups = cluster.wait_calm().await?["groups"].as_array().map(Vec::len);
         let side = cluster.side();
@@ -96,6 +102,14 @@ impl ScaleSubject {
 
     pub(super) fn is_skep(&self) -> bool {
         matches!(self.servers, SubjectServers::Skep(_))
+    }
+
+    /// Fails if Skep's replicas have applied the load differently.
+    pub(super) async fn check_replicas(&self) -> Result<(), Fault> {
+        match &self.servers {
+            SubjectServers::Skep(cluster) => cluster.check_replicas().await,
+            SubjectServers::Rival { .. } => Ok(()),
+        }
     }
 
     /// Returns how many files of a size each user reads.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use super::ScaleFigures;
-use super::catalog::{INDEX_AIM, LOADS, RATE_AIMS, SEND_AIMS, SHAPES};
+use super::catalog::{INDEX_AIM, LOADS, MOVED_AIM, RATE_AIMS, SEND_AIMS, SHAPES};
 use super::load::{COUNTS, LoadPair, LoadRates, SENDS, mean};
 use crate::row::Unit;
 use crate::study::{RatioPlot, Study, StudyTable, verdict};
@@ -77,6 +77,11 @@ fn aims(figures: &ScaleFigures) -> StudyTable {
     for (row, aim) in RATE_AIMS {
         let gain = figures.loads.get(row).map(LoadPair::gain);
         lines.extend(gain.map(|gain| at_least(format!("{row}: rate"), gain, aim)));
+    }
+    let gains = [MOVED_AIM.row, MOVED_AIM.base].map(|row| figures.loads.get(row));
+    if let [Some(moved), Some(base)] = gains {
+        let what = format!("{}: part of 12n's rate", MOVED_AIM.row);
+        lines.push(at_least(what, moved.gain() / base.gain(), MOVED_AIM.share));
     }
     for (row, aim) in SEND_AIMS {
         let sends = figures.loads.get(row).and_then(|pair| pair.scaled.counts.get(SENDS));
