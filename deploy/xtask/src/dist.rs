@@ -3,6 +3,8 @@
 //!
 //! The binary writes its own man pages and completions, so it must be able to run on this machine.
 
+mod manual;
+
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -25,16 +27,6 @@ const FILES: [(&str, &str, u32); 8] = [
     ("deploy/HANDBOOK.md", "usr/share/doc/skep/HANDBOOK.md", 0o644),
     ("CHANGELOG.md", "usr/share/doc/skep/CHANGELOG.md", 0o644),
     ("LICENSE", "usr/share/doc/skep/copyright", 0o644),
-];
-
-/// The files and folders of the manual.
-const MANUAL: [&str; 6] = [
-    "README.md",
-    "ARCHITECTURE.md",
-    "docs",
-    "deploy/README.md",
-    "deploy/HANDBOOK.md",
-    "deploy/monitoring",
 ];
 
 /// Each shell and the path of its completions in the package.
@@ -97,11 +89,7 @@ fn collect(binary: &Path, tree: &Path) -> Result<(), Fault> {
     for (source, path, mode) in FILES {
         install(&root.join(source), &tree.join(path), mode)?;
     }
-    // The manual keeps its layout, so that its links work.
-    let manual = tree.join("usr/share/doc/skep");
-    let copy = ["-r", "--parents", "--target-directory", &manual.to_string_lossy()];
-    tool(&root, "cp", &[&copy[..], &MANUAL[..]].concat())?;
-    tool(&manual, "ln", &["-s", "docs/operating/backup.md"])?;
+    manual::copy(&root, &tree.join("usr/share/doc/skep"))?;
     // Symbols stay, so that a panic still has a readable backtrace.
     tool(tree, "strip", &["--strip-debug", "usr/bin/skep"])?;
     let skep = |arguments: &[&str]| tool(tree, &skep.to_string_lossy(), arguments);
@@ -220,6 +208,10 @@ mod tests {
             .unwrap();
         let read = |path| fs::read_to_string(at(path)).unwrap();
         assert!(at("bin/skep").is_file() && at("share/man/man1/skep.1.gz").is_file());
+        let manual = at("share/doc/skep");
+        let pages = crate::tidy::text_files(&manual).unwrap();
+        assert!(pages.len() > 50 && manual.join("bench/results/rivals.svg").is_file());
+        assert_eq!(crate::tidy::links::check(&pages, |path| manual.join(path).exists()), []);
         assert_eq!(read("share/zsh/site-functions/_skep"), "zsh\n");
         assert!(read("lib/systemd/system/skep.service").contains("=/usr/local/bin/skep node"));
     }

@@ -8,7 +8,7 @@ mod crate_names;
 mod file_shape;
 mod layers;
 mod licences;
-mod links;
+pub(crate) mod links;
 mod proofs;
 mod prose;
 mod source_paths;
@@ -73,8 +73,7 @@ impl fmt::Display for Finding {
 /// Checks all rules and prints the findings.
 pub(crate) fn run() -> Result<ExitCode, Fault> {
     let root = target::workspace_root();
-    let mut files = Vec::new();
-    collect(&root, "", &mut files)?;
+    let files = text_files(&root)?;
     let mut findings = check_texts(&files);
     findings.extend(links::check(&files, |path| root.join(path).exists()));
     findings.extend(source_paths::check(&files, |path| root.join(path).exists()));
@@ -156,6 +155,13 @@ fn metadata(manifest: &Path) -> Result<Vec<u8>, Fault> {
         words = String::from_utf8_lossy(&output.stderr).into_owned();
     }
     Err(Fault::new(format!("cargo metadata fails for {}: {}", manifest.display(), words.trim())))
+}
+
+/// Reads the text files below a folder.
+pub(crate) fn text_files(folder: &Path) -> Result<Vec<SourceFile>, Fault> {
+    let mut files = Vec::new();
+    collect(folder, "", &mut files)?;
+    Ok(files)
 }
 
 fn collect(folder: &Path, prefix: &str, files: &mut Vec<SourceFile>) -> Result<(), Fault> {

@@ -24,6 +24,12 @@ pub(crate) fn check(files: &[SourceFile], exists: impl Fn(&str) -> bool) -> Vec<
     findings
 }
 
+/// Returns the paths, from the workspace root, to which a Markdown file links.
+pub(crate) fn targets(page: &SourceFile) -> Vec<String> {
+    let links = if page.path.ends_with(".md") { relative_links(&page.text) } else { Vec::new() };
+    links.into_iter().filter_map(|(link, _line)| resolve(page, link.split('#').next()?)).collect()
+}
+
 /// Returns the lines outside fenced code blocks, each with its one-based number.
 pub(super) fn prose_lines(text: &str) -> impl Iterator<Item = (&str, usize)> {
     let mut is_code = false;
