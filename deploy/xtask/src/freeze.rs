@@ -52,9 +52,9 @@ pub(crate) fn run(options: &FreezeOptions) -> Result<ExitCode, Fault> {
     let binary = binary.map_err(|cause| Fault::at("find", &options.binary, cause))?;
     let release = identify(options, &binary)?;
     refuse_frozen(&root, &release)?;
-    let tools = ["curl", "jq", "faketime"];
+    let tools = ["curl", "jq", "faketime", "python3", "clamd"];
     if let Some(tool) = tools.into_iter().find(|tool| packages::on_path(tool).is_none()) {
-        return Err(Fault::new(format!("the recorder needs {tool}: install that package")));
+        return Err(Fault::new(format!("the recorder needs {tool} on PATH: install its package")));
     }
     let folder = target::target_dir()?.join("freeze");
     let recording =
