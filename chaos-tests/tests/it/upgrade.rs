@@ -3,6 +3,7 @@
 mod answers;
 mod first_format;
 mod interfaces;
+mod locked_versions;
 mod release;
 mod rolling;
 mod stored_data;

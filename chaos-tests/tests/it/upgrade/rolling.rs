@@ -16,6 +16,7 @@ use skep_chaos_tests::wait::wait_for;
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 
+use super::locked_versions::LockedVersions;
 use super::release::{Release, format_at, newest_level};
 use super::{LIMIT, assert_intact, command, edit, json, output, refused, skep, succeeds};
 use crate::backup::settled;
@@ -33,14 +34,36 @@ async fn three_nodes_are_upgraded_and_go_back_under_load() {
     }
     for release in Release::to_run(test) {
         println!("from {}", release.name);
-        upgrade_under_load(&release).await;
+        upgrade_under_load(&release, Contents::Plain).await;
     }
 }
 
-async fn upgrade_under_load(release: &Release) {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_encrypted_cluster_keeps_its_locked_versions_through_the_upgrade() {
+    let test = "an_encrypted_cluster_keeps_its_locked_versions_through_the_upgrade";
+    if is_short_run(test) {
+        return;
+    }
+    // Earlier levels have neither encryption nor object lock.
+    for release in Release::to_run(test).iter().filter(|release| release.level >= 3) {
+        upgrade_under_load(release, Contents::EncryptedAndLocked).await;
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Contents {
+    Plain,
+    EncryptedAndLocked,
+}
+
+async fn upgrade_under_load(release: &Release, contents: Contents) {
     let mut cluster = ManualCluster::new(4).await;
     let (old, new) = (release.binary(), skep_binary());
-    form(&mut cluster, &old, 3).await;
+    form(&mut cluster, &old, 3, contents).await;
+    let locked = match contents {
+        Contents::Plain => None,
+        Contents::EncryptedAndLocked => Some(LockedVersions::create(&cluster, &old).await),
+    };
     settled(&cluster, 3, |status| status["settled"] == true).await;
     if release.level == 1 {
         refused(&cluster, 0, "upgrade hold", "runs an older release").await;
@@ -62,12 +85,18 @@ async fn upgrade_under_load(release: &Release) {
     replace(&mut cluster, &load, 2, &old, SNAPSHOT_COMMANDS * 3).await;
     for (index, binary) in [(1, &old), (0, &old), (0, &new), (1, &new), (2, &new)] {
         replace(&mut cluster, &load, index, binary, 0).await;
+        if let Some(locked) = &locked {
+            locked.assert_kept(&cluster).await;
+        }
     }
     let status = json(&cluster, 1, "upgrade status").await;
     assert!(status["held"] == true && status["level"] == release.level, "{status}");
     assert_eq!(json(&cluster, 1, "upgrade finish").await["level"], newest_level());
     replace(&mut cluster, &load, 1, &new, 0).await;
     load.check(&cluster.client(1)).await;
+    if let Some(locked) = &locked {
+        locked.assert_kept(&cluster).await;
+    }
 
     cluster.stop(2);
     let too_new = match release.level {
@@ -92,7 +121,7 @@ async fn the_level_rises_by_itself_after_five_minutes() {
     }
     let mut cluster = ManualCluster::new(1).await;
     let old = Release::to_run(test).last().unwrap().binary();
-    form(&mut cluster, &old, 1).await;
+    form(&mut cluster, &old, 1, Contents::Plain).await;
     cluster.kill(0);
     let (started, probation) = (Instant::now(), Duration::from_secs(300));
     cluster.start(0).await;
@@ -115,7 +144,7 @@ async fn a_synced_folder_keeps_its_files_and_its_unsent_edits() {
     for release in Release::to_run(test).into_iter().filter(|it| it.level > 1) {
         let mut cluster = ManualCluster::new(1).await;
         let folder = tempfile::tempdir().unwrap();
-        form(&mut cluster, &release.binary(), 1).await;
+        form(&mut cluster, &release.binary(), 1, Contents::Plain).await;
         sync(&cluster, folder.path(), 0).await;
         cluster.stop(0);
         cluster.start(0).await;
@@ -134,12 +163,15 @@ async fn sync(cluster: &ManualCluster, folder: &Path, stage: usize) {
     run(python.env("NODES", cluster.client(0).base()).env("PASSWORD", PASSWORD)).await;
 }
 
-async fn form(cluster: &mut ManualCluster, binary: &Path, nodes: usize) {
+async fn form(cluster: &mut ManualCluster, binary: &Path, nodes: usize, contents: Contents) {
     for index in 0..nodes {
         cluster.configure(false);
         let raft = format!("[raft]\nsnapshot_commands = {SNAPSHOT_COMMANDS}\n{SHORT_LOG}");
         edit(&cluster.folder(index).join("skep.toml"), |text| text + &raft);
-        let mut line = "init --admin-password-file password";
+        let mut line = match contents {
+            Contents::Plain => "init --admin-password-file password",
+            Contents::EncryptedAndLocked => "init --encrypt --admin-password-file password",
+        };
         if index > 0 {
             let token = succeeds(cluster, 0, "join-token").await;
             fs::write(cluster.root().join("token"), token).unwrap();

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::skep_binary;
-use skep_chaos_tests::skipped::is_long_run;
+use skep_chaos_tests::skipped::{is_long_run, is_short_run};
 
 use super::answers::assert_same_answers;
 use super::release::{Release, format_at, newest_level};
@@ -126,6 +126,42 @@ async fn the_off_site_backup_of_each_release_is_restored_whole() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_off_site_backup_of_each_release_is_continued_pruned_and_restored() {
+    if is_short_run("the_off_site_backup_of_each_release_is_continued_pruned_and_restored") {
+        return;
+    }
+    for release in Release::all().iter().filter(|release| release.level > 1) {
+        println!("the off-site backup of {}", release.name);
+        let mut cluster = unpack(release).await;
+        start_all(&mut cluster).await;
+        let mut oracle = Oracle::default();
+        for path in ["/common-files/at-the-old-level", "/common-files/at-the-new-level"] {
+            store(&mut oracle, &cluster, path, 200_000).await;
+            let copied = json(&cluster, 0, "backup run off-site").await["copied_chunks"].take();
+            assert_eq!(copied, 1, "only the new file is copied");
+            assert_eq!(json(&cluster, 0, "upgrade finish").await["level"], newest_level());
+        }
+        let backups = |cluster| skep(cluster, 0, "backup list off-site").unwrap().lines().count();
+        let before = backups(&cluster);
+        skep(&cluster, 0, "backup prune off-site --keep-last 1 --yes").unwrap();
+        assert_eq!(backups(&cluster), before - 2);
+        for index in 0..3 {
+            cluster.destroy(index);
+        }
+
+        let new = cluster.configure(false);
+        skep(&cluster, new, "backup verify off-site --sheet sheet --scratch .").unwrap();
+        skep(&cluster, new, "restore-cluster --from off-site --sheet sheet --scratch . --yes")
+            .unwrap();
+        cluster.start(new).await;
+        succeeds(&cluster, new, "backup fill off-site").await;
+        assert_same_answers(&cluster, new).await;
+        oracle.check(&cluster.client(new)).await;
+        succeeds(&cluster, new, "debug check").await;
+    }
+}
+
 /// Extracts the named members of a release's archive, or else all.
 fn extract(release: &Release, cluster: &ManualCluster, members: &[&str]) {
     let mut tar = Command::new("tar");
@@ -135,7 +171,7 @@ fn extract(release: &Release, cluster: &ManualCluster, members: &[&str]) {
 
 /// Unpacks the archive, and tells its nodes their new folders and each other's new ports.
 async fn unpack(release: &Release) -> ManualCluster {
-    let mut cluster = ManualCluster::new(3).await;
+    let mut cluster = ManualCluster::new(4).await;
     let mut peers = Vec::new();
     for node in 1..=3 {
         let index = cluster.configure(false);
