@@ -2,6 +2,8 @@
 //!
 //! A plan stores nothing. It follows from the routes, so a new one continues an interrupted run.
 
+use std::collections::BTreeSet;
+
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use skep_metadata::level::Level;
@@ -32,6 +34,10 @@ pub(crate) struct SpreadRequest {
     datasource: String,
     /// The user whose home moves. If empty, as many move as make the parts equal.
     login: String,
+    /// Moves that home even if it has left the first part, and the parts become no more equal.
+    again: bool,
+    /// The logins of users whose homes stay where they are, because they cannot move now.
+    skip: BTreeSet<String>,
 }
 
 /// The homes that would move.
@@ -99,8 +105,13 @@ pub(crate) async fn plan(caller: &Caller, request: SpreadRequest) -> Result<Spre
     let only = (!request.login.is_empty()).then(|| staying_user(view, &request.login));
     let only = only.transpose()?.map(|user| record_id(&user.id));
     let mut parts = parts_with_homes(view, whole.whole(), only)?;
+    for part in &mut parts {
+        part.movable.retain(|(_, login)| !request.skip.contains(login));
+    }
+    let is_in_first = |part: &PlannedPart| part.record.id == whole.id && !part.movable.is_empty();
+    let is_asked_for = only.is_some() && (request.again || parts.iter().any(is_in_first));
     let mut moves = Vec::new();
-    while let Some((from, to)) = next_move(&parts, only.is_some()) {
+    while let Some((from, to)) = next_move(&parts, is_asked_for) {
         let Some((user, login)) = parts[from].movable.pop() else { break };
         parts[from].homes -= 1;
         parts[to].homes += 1;
@@ -122,6 +133,47 @@ pub(crate) async fn move_home(
     request: HomeMoveRequest,
 ) -> Result<HomeMoveState, Failure> {
     let _proof = caller.administer()?;
+    let job = if request.job.is_empty() {
+        begin_move(caller, &request).await?
+    } else {
+        let unknown = |_malformed| Failure::not_found(&format!("the job {:?}", request.job));
+        Some(request.job.parse().map_err(unknown)?)
+    };
+    let unfinished = match job {
+        Some(job) => match HomeMove::spreading_progress(caller, job).await {
+            Ok(permille) => permille.map(|done| (job, done)),
+            Err(failure) => rival_job(caller, &request, failure).await?.map(|job| (job, 0)),
+        },
+        None => None,
+    };
+    Ok(match unfinished {
+        Some((job, permille)) => HomeMoveState { job: job.to_string(), permille },
+        None => HomeMoveState { job: String::new(), permille: 1_000 },
+    })
+}
+
+/// Returns the job against which one for the same home has lost, or `None` if that has already
+/// finished the move. Without such a job, it returns `failure`.
+async fn rival_job(
+    caller: &Caller,
+    request: &HomeMoveRequest,
+    failure: Failure,
+) -> Result<Option<RecordId>, Failure> {
+    let view = caller.service().metadata().system(caller.context().deadline()).await?;
+    let found = view.user_by_login(&request.login)?.zip(view.datasource_by_name(&request.to)?);
+    let Some((user, to)) = found else { return Err(failure) };
+    let user = record_id(&user.id);
+    match HomeMove::spreading_job(&view, user)? {
+        Some(job) => Ok(Some(job)),
+        None if view.part_of_space(to.whole(), &home_name(user))?.0 == to.id => Ok(None),
+        None => Err(failure),
+    }
+}
+
+async fn begin_move(
+    caller: &Caller,
+    request: &HomeMoveRequest,
+) -> Result<Option<RecordId>, Failure> {
     let view = caller.view();
     let user = staying_user(view, &request.login)?;
     let to = view.datasource_by_name(&request.to)?.filter(|part| !part.is_forming);
@@ -137,20 +189,7 @@ pub(crate) async fn move_home(
         keeps_links: true,
         closes_first: request.close_first,
     };
-    let job = if request.job.is_empty() {
-        home.begin_spreading(caller, &user.login).await?
-    } else {
-        let unknown = |_malformed| Failure::not_found(&format!("the job {:?}", request.job));
-        Some(request.job.parse().map_err(unknown)?)
-    };
-    let unfinished = match job {
-        Some(job) => HomeMove::spreading_progress(caller, job).await?.map(|done| (job, done)),
-        None => None,
-    };
-    Ok(match unfinished {
-        Some((job, permille)) => HomeMoveState { job: job.to_string(), permille },
-        None => HomeMoveState { job: String::new(), permille: 1_000 },
-    })
+    home.begin_spreading(caller, &user.login).await
 }
 
 fn check_spread(view: &SystemView, datasource: &DatasourceRecord) -> Result<(), Failure> {

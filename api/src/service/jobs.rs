@@ -36,6 +36,7 @@ mod carried_notes;
 mod claimed_job;
 mod duplicates;
 mod endpoints;
+mod freed_paths;
 mod home_move;
 pub(in crate::service) mod home_past;
 mod home_route;

@@ -205,7 +205,9 @@ impl UndoTally {
             UndoObstacle::NameTaken => ("NameTaken", "the entry that has its name must stay"),
             UndoObstacle::FolderGone => ("FolderGone", "its folder cannot return"),
             UndoObstacle::MovedBetweenWorkspaces => {
-                ("MovedBetweenWorkspaces", "it was moved between workspaces; move it back by hand")
+                let why = "it went to another workspace, from which you can move it back, or its \
+                           whole home was moved";
+                ("MovedBetweenWorkspaces", why)
             }
             UndoObstacle::HoldsOthersWork => ("HoldsOthersWork", "it may hold the work of others"),
             UndoObstacle::ContentGone => ("ContentGone", "its content is no longer kept"),

@@ -62,12 +62,15 @@ struct Office {
 impl Office {
     /// Starts a node on which Ana has created `paths`. Those with a dot are files.
     async fn with(paths: &[&str]) -> Self {
-        let node = Node::start().await;
-        let (admin, ana, bob) =
-            (node.admin().await, node.person("ana").await, node.person("bob").await);
-        let office = Self { node, admin, ana, bob };
+        let office = Self::on(Node::start().await).await;
         office.create(paths).await;
         office
+    }
+
+    async fn on(node: Node) -> Self {
+        let (admin, ana, bob) =
+            (node.admin().await, node.person("ana").await, node.person("bob").await);
+        Self { node, admin, ana, bob }
     }
 
     async fn create(&self, paths: &[&str]) {

@@ -239,7 +239,7 @@ impl Series<'_> {
         // A move copies the home as it was at its start.
         let keep = "datasource set personal --history 10m";
         self.testbed.operate(keep).await.map_err(Failed)?;
-        let asked = json!({"Datasource": "personal", "Login": user.login});
+        let asked = json!({"Datasource": "personal", "Login": user.login, "Again": true});
         let plan = workload::call(&client, Method::POST, "/a/skep/spread/plan", &asked).await;
         let request = json!({"Login": user.login, "To": plan.map_err(Failed)?["Moves"][0]["To"]});
         // The answer would come only when the job has ended, or after seconds.

@@ -95,12 +95,8 @@ impl HomeMove {
         login: &str,
     ) -> Result<Option<RecordId>, Failure> {
         let view = caller.view();
-        let states = vec![JobState::Running, JobState::Queued];
-        for listed in view.jobs(&JobFilter { user: None, states, limit: 0 })? {
-            let job = view.job(job_id(&listed))?.unwrap_or_default();
-            if spread_home(&job).is_some_and(|running| running.user == self.user) {
-                return Ok(Some(job_id(&job)));
-            }
+        if let Some(job) = Self::spreading_job(view, RecordId(self.user))? {
+            return Ok(Some(job));
         }
         // The sweep has yet to open a home whose job was stopped without its node.
         let closed = view.datasource(DatasourceId(self.from))?.unwrap_or_default().closed_homes;
@@ -123,6 +119,21 @@ impl HomeMove {
         let queued =
             caller.service().create_job(&proof, JobKind::Move, label, json, caller.context());
         Ok(Some(job_id(&queued.await?.job)))
+    }
+
+    /// Returns an unfinished job that spreads a user's home.
+    pub(crate) fn spreading_job(
+        view: &SystemView,
+        user: RecordId,
+    ) -> Result<Option<RecordId>, Failure> {
+        let states = vec![JobState::Running, JobState::Queued];
+        for listed in view.jobs(&JobFilter { user: None, states, limit: 0 })? {
+            let job = view.job(job_id(&listed))?.unwrap_or_default();
+            if spread_home(&job).is_some_and(|running| running.user == user.0) {
+                return Ok(Some(job_id(&job)));
+            }
+        }
+        Ok(None)
     }
 
     /// Waits briefly for a job that spreads a home. Returns its permille, or `None` at its end.

@@ -22,6 +22,7 @@ use tokio::time::Instant;
 
 use super::claimed_job::ClaimedJob;
 use super::duplicates::by_id;
+use super::freed_paths::FreedPaths;
 use super::position::JobPosition;
 use super::remove_source::hidden_source_path;
 use super::staged_copy::staged_root;
@@ -63,6 +64,8 @@ impl<'a> RouteChange<'a> {
             return Ok(true);
         }
         if let Some(folder) = self.side(self.from).stat(self.place()).await? {
+            let mut freed = FreedPaths::of(self.service, self.from, folder.entry.clone());
+            freed.check(&self.view().await?).await?;
             if spread_home(&running.job).is_some_and(|home| home.closes_first) {
                 self.close(running, folder.entry).await?;
             }
@@ -76,12 +79,21 @@ impl<'a> RouteChange<'a> {
         self.propose(part_command::What::SwitchHome(self.step(closed))).await.map(|()| true)
     }
 
-    /// Closes the home whose folder is `entry`, and waits until its part knows that.
-    pub(super) async fn close(
+    /// Closes the home whose folder is `entry` for its switch, unless it must stay for now.
+    pub(super) async fn close_for_switch(
         self,
         running: &ClaimedJob,
         entry: Bytes,
-    ) -> Result<ClosedHome, Failure> {
+    ) -> Result<(), Failure> {
+        let mut freed = FreedPaths::of(self.service, self.from, entry.clone());
+        // This reads most of the changes while the home is still open.
+        freed.check(&self.view().await?).await?;
+        self.close(running, entry).await?;
+        freed.check(&self.view().await?).await
+    }
+
+    /// Closes the home whose folder is `entry`, and waits until its part knows that.
+    async fn close(self, running: &ClaimedJob, entry: Bytes) -> Result<ClosedHome, Failure> {
         let user = id_bytes(self.user.0);
         let closed = ClosedHome { user, job: id_bytes(self.job.0), to: self.to.0, entry };
         let step = HomeStep { lease: running.job.lease_number, ..self.step(closed.clone()) };

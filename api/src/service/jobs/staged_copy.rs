@@ -182,7 +182,7 @@ impl<'a> StagedCopy<'a> {
             self.endpoints.check_removable(self.running).await?;
             self.catch_up(position).await?;
             if let Some(change) = RouteChange::of(self.running.service(), &self.running.job) {
-                Box::pin(change.close(self.running, position.source_bytes())).await?;
+                Box::pin(change.close_for_switch(self.running, position.source_bytes())).await?;
                 Box::pin(self.catch_up(position)).await?;
             }
         } else if is_folder(self.source) {

@@ -254,3 +254,30 @@ async fn a_deletion_into_the_bin_of_a_cell_is_a_deletion() {
     worker.stop().await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_home_that_moves_asks_for_a_listing_and_never_looks_deleted() {
+    let office = Office::on(Node::start_unspread(AppOptions::default()).await).await;
+    office.node.spread().await;
+    let receiver = FakeReceiver::start(ACCEPT).await;
+    office.expect(&office.bob, "MKCOL personal-files/in 201").await;
+    hook(&office, &receiver, "personal-files/in", &[]).await;
+    let hooks = office.node.start_webhooks();
+    let jobs = office.node.start_worker();
+    office.expect(&office.bob, "PUT personal-files/in/a.txt one 201").await;
+    expect(&office, &receiver, &["create personal-files/in/a.txt"]).await;
+
+    let mut request = json!({"Login": "bob", "To": "personal.2"});
+    while request["Job"] != "" {
+        let moving =
+            office.node.call_as(&office.admin, "POST", "/a/skep/spread/move", request.clone());
+        request["Job"] = moving.await["Job"].take();
+    }
+    expect(&office, &receiver, &["create personal-files/in/a.txt", "resync"]).await;
+    office.expect(&office.bob, "PUT personal-files/in/b.txt one 201").await;
+    let seen = ["create personal-files/in/a.txt", "resync", "create personal-files/in/b.txt"];
+    expect(&office, &receiver, &seen).await;
+    hooks.stop().await;
+    jobs.stop().await;
+    office.node.stop().await;
+}

@@ -44,13 +44,21 @@ const RECREATIONS_ABOVE: u64 = 300;
 const ACCIDENTS_FROM: u64 = 10_000;
 /// From this seed on, half of the plain runs also use the office editor.
 const EDITORS_FROM: u64 = 20_000;
+/// From this seed on, half of the runs with spread homes also move one of them.
+const HOME_MOVES_FROM: u64 = 40_000;
 
 /// Returns about `count` steps, or more.
 pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
     let mut dice = Dice(seed);
     if seed >= ACCIDENTS_FROM && seed % 5 < 2 {
         let homes = if seed % 5 == 1 { Homes::Spread } else { Homes::Together };
-        return accidents::draw(&mut dice, count, homes);
+        let mut steps = accidents::draw(&mut dice, count, homes);
+        if seed >= HOME_MOVES_FROM && seed % 10 == 1 {
+            let user = dice.pick(&[User::Ana, User::Ana, User::Bob]);
+            let position = steps.len() - dice.below(steps.len() / 2);
+            steps.insert(position, Step::MoveHome { user });
+        }
+        return steps;
     }
     if seed > BUCKETS_ABOVE && seed % 3 == 1 {
         return bucket::generator::draw(dice, seed, count);

@@ -9,6 +9,7 @@ mod editor;
 mod files;
 mod handed_shares;
 mod leaving;
+mod moved_home;
 mod returns;
 mod saves;
 
@@ -32,6 +33,8 @@ pub(super) struct Player<'a> {
     retention: Retention,
     /// One from the start, and one after each step.
     snapshots: Vec<Snapshot>,
+    /// The first snapshot that can be restored, since a home's move ends its past.
+    history_start: usize,
     entrances: Vec<Entrance>,
     watched: Vec<handed_shares::Watched>,
     /// The ids of the entries that were ever denied to each user.
@@ -54,6 +57,7 @@ impl<'a> Player<'a> {
             oracle: Oracle::new(),
             retention: Retention::default(),
             snapshots: vec![Snapshot::default()],
+            history_start: 0,
             entrances: Vec::new(),
             watched: handed_shares::Watched::first_cell(world),
             denials: BTreeMap::new(),
@@ -97,7 +101,7 @@ impl<'a> Player<'a> {
         if self.has_accidents {
             return Box::pin(self.restore_all()).await;
         }
-        history::check_restores(self.world, &self.oracle, &self.snapshots, &self.retention).await
+        history::check_restores(self.world, &self.oracle, self.history(), &self.retention).await
     }
 
     async fn act(&mut self, step: Step) -> Played {
@@ -131,6 +135,7 @@ impl<'a> Player<'a> {
             }
             Step::DropIn { user, at } => self.drop_in(user, at).await,
             Step::Leave(departure) => self.leave(departure).await,
+            Step::MoveHome { user } => Box::pin(self.move_home(user)).await,
             Step::RestoreAsHeir { leaver } => self.restore_as_heir(leaver).await,
             Step::Recover { user, at, as_heir } => self.recover(user, at, as_heir).await,
             Step::EmptyBins => self.empty_bins().await,
@@ -154,7 +159,11 @@ impl<'a> Player<'a> {
     }
 
     async fn check_past(&self) -> Result<(), Fault> {
-        history::check_reads(self.world, &self.snapshots, &self.retention).await
+        history::check_reads(self.world, self.history(), &self.retention).await
+    }
+
+    fn history(&self) -> &[Snapshot] {
+        &self.snapshots[self.history_start..]
     }
 
     /// Returns the latest snapshot. During a step, that is the one before it.

@@ -153,6 +153,8 @@ pub(super) enum Step {
     SetSuspended { user: User, is_suspended: bool },
     /// The administrator hands over or deletes an account, or hands over a deleted one's home.
     Leave(Departure),
+    /// The administrator moves a home to another part.
+    MoveHome { user: User },
     /// The heir tries to bring back what the leaver deleted, which must do nothing.
     RestoreAsHeir { leaver: User },
     /// The operator brings back a personal file that `user` deleted, by their path or the heir's.

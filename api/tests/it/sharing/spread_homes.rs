@@ -9,7 +9,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{GroupId, RecordId};
 
 use super::{Office, PLAN, PLANS};
-use crate::people_fixtures::{column, text_of};
+use crate::people_fixtures::{Person, column, text_of};
 
 const PLAN_ROUTE: &str = "/a/skep/spread/plan";
 const MOVE_ROUTE: &str = "/a/skep/spread/move";
@@ -24,7 +24,7 @@ impl Office {
 
     /// Returns the request that moves a user's home.
     async fn planned_move(&self, login: &str) -> Value {
-        let asked = json!({"Datasource": "personal", "Login": login});
+        let asked = json!({"Datasource": "personal", "Login": login, "Again": true});
         let plan = self.administer("POST", PLAN_ROUTE, asked).await;
         json!({"Login": login, "To": plan["Moves"][0]["To"]})
     }
@@ -181,11 +181,74 @@ async fn a_plan_makes_the_parts_equal_and_unused_homes_move_too() {
         (&plan["Total"], &first["Login"], &first["Files"]),
         (&json!(1), &json!("ana"), &json!(1))
     );
+    let without_ana = json!({"Datasource": "personal", "Skip": ["ana"]});
+    let plan = office.administer("POST", PLAN_ROUTE, without_ana).await;
+    assert_eq!(column(&plan["Moves"], "/Login"), ["bob"]);
     let old_part = office.node.home_group(&office.bob.id);
+    let only_bob = json!({"Datasource": "personal", "Login": "bob"});
+    assert_eq!(office.administer("POST", PLAN_ROUTE, only_bob.clone()).await["Total"], 1);
     office.spread_home("bob").await;
+    assert_eq!(office.administer("POST", PLAN_ROUTE, only_bob).await["Total"], 0);
     assert_ne!(office.node.home_group(&office.bob.id), old_part);
     assert_eq!(office.send(&office.bob, "MKCOL", "/dav/personal-files/own").await.status, 201);
     assert_eq!(office.administer("POST", PLAN_ROUTE, all).await["Total"], 0);
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_home_stays_while_a_path_must_pass_on_restrictions() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    let admin = office.node.admin().await;
+    for path in ["plans/inner/secret.txt", "plans/open.txt"] {
+        office.write(&format!("personal-files/{path}"), "text").await;
+    }
+    office.deny(&office.bob, "personal-files/plans/inner/secret.txt").await;
+    let delete = async |name: &str| {
+        let answer = office.send(&office.ana, "DELETE", &format!("/dav/{PLANS}/{name}")).await;
+        assert_eq!(answer.status, 204);
+    };
+    delete("open.txt").await;
+    office.spread_home("ana").await;
+
+    delete("inner").await;
+    let old_part = office.node.home_group(&office.ana.id);
+    let request = office.planned_move("ana").await;
+    let refused = async || office.node.status_as(&admin, "POST", MOVE_ROUTE, request.clone()).await;
+    let mut status = refused().await;
+    while status == 200 && office.node.home_group(&office.ana.id) == old_part {
+        status = refused().await;
+    }
+    assert_eq!((status, office.node.home_group(&office.ana.id)), (409, old_part));
+    office.node.skip_seconds(3_601).await;
+    let admin = Person { token: office.node.token().await, ..admin };
+    while office.node.home_group(&office.ana.id) == old_part {
+        office.node.call_as(&admin, "POST", MOVE_ROUTE, request.clone()).await;
+    }
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_on_other_paths_hides_nothing_in_a_moved_bin() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    for folder in ["open", "closed"] {
+        office.write(&format!("{PLANS}/{folder}/{folder}.txt"), "text").await;
+        let path = format!("/dav/{PLANS}/{folder}/{folder}.txt");
+        assert_eq!(office.send(&office.ana, "DELETE", &path).await.status, 204);
+    }
+    let options = json!({"matches": ".*/closed/.*"}).to_string();
+    let rule = json!({
+        "effect": "deny", "subjects": ["user:ana"], "resources": ["acl"], "actions": ["read"],
+        "conditions": {"NodeMetaPath": {"type": "StringMatchCondition", "jsonOptions": options}},
+    });
+    let policy = json!({"Uuid": "closed", "ResourceGroup": "acl", "Policies": [rule]});
+    office.administer("PUT", "/a/policy", policy).await;
+    office.spread_home("ana").await;
+    let in_bin = office.node.names(&office.ana.token, "personal-files/recycle_bin").await;
+    assert_eq!(in_bin, ["open.txt"]);
     worker.stop().await;
     office.close().await;
 }

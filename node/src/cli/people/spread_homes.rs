@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
 
 use super::rest::{RestTarget, items};
@@ -13,16 +14,25 @@ use crate::cli::output;
 
 const AFTER_HELP: &str = "\
 People work on while their homes are copied. At the end of its move, a home and its shares answer
-503 for a moment. If the command is interrupted, run it again.
+503 for a moment. If the command is interrupted, the move under way goes on; run it again for the
+others.
 
 Examples:
   skep datasource spread-homes personal --dry-run --config skep.toml
   skep datasource spread-homes personal --user ana --config skep.toml";
 
 const WHAT_ENDS: &str = "\
-a moved home keeps its versions, recycle bins, shares, comments and denials. Its time travel, undo
-and feed of changes begin again, so webhooks send `resync`. Its entries get new ids, so tokens that
-are scoped to one must be made again. Unfinished uploads start over";
+a moved home keeps its versions, recycle bins, shares, comments and denials. Its time travel, undo,
+activities and feed begin again, so what was deleted permanently can no longer be restored, and
+webhooks send `resync`. Its entries get new ids, so tokens that are scoped to one must be made
+again. Unfinished uploads start over, and idempotency keys are forgotten. A home stays if it has a
+lock or a workspace's folder, or if something restricted has left its path there within the hour";
+
+const OLD_COPIES: &str = "\
+the old copy of a moved home takes room and datasource quota, with all its versions, for as long as
+permanently deleted files are kept. `skep purge` frees it, and those files too";
+
+const NOTHING_TO_MOVE: &str = "no home needs to move";
 
 const COLUMNS: [Column; 5] = [
     ("user", "/Login", text),
@@ -45,8 +55,11 @@ pub(in crate::cli) struct SpreadHomesArguments {
     /// Name of a spread datasource.
     name: String,
     /// Moves only this user's home, to the other part that has the fewest.
-    #[arg(long, value_name = "LOGIN")]
+    #[arg(long, value_name = "LOGIN", value_parser = NonEmptyStringValueParser::new())]
     user: Option<String>,
+    /// Moves that home even if it has left the first part, and the parts become no more equal.
+    #[arg(long, requires = "user")]
+    again: bool,
     /// Closes each home during its whole copy, for one that changes too often to be moved.
     #[arg(long)]
     close_first: bool,
@@ -57,50 +70,61 @@ pub(in crate::cli) struct SpreadHomesArguments {
 
 pub(in crate::cli) fn run(arguments: &SpreadHomesArguments) -> Result<(), CliError> {
     let target = &arguments.target;
-    let mut plan = settled_plan(arguments)?;
+    let mut tried = BTreeSet::new();
+    let mut plan = settled_plan(arguments, &tried)?;
     if arguments.dry_run {
         print_plan(target, &plan);
         return Ok(());
     }
-    let total = plan["Total"].as_u64().unwrap_or(0);
-    let mut tried = BTreeSet::new();
     let mut moved = Vec::new();
     let mut failed = Vec::new();
-    loop {
-        let tried_before = tried.len();
+    while !items(&plan["Moves"]).is_empty() {
+        let total = tried.len() as u64 + plan["Total"].as_u64().unwrap_or(0);
         for planned in items(&plan["Moves"]) {
             let login = text(&planned["Login"]);
-            if !tried.insert(login.clone()) {
-                continue;
-            }
+            tried.insert(login.clone());
             let title = format!("{} of {total}: {login} to {}", tried.len(), text(&planned["To"]));
             match move_home(arguments, planned, &title) {
                 Ok(()) => moved.push(planned.clone()),
+                Err(error) if !error.is_failed_operation() => {
+                    return Err(error.with_detail("a move that has begun goes on by itself"));
+                }
                 Err(error) => {
                     output::note(&format!("{title}: {error}"));
                     failed.push(json!({"Login": login, "Error": error.to_string()}));
                 }
             }
         }
-        if tried.len() == tried_before || tried.len() as u64 >= total {
+        if arguments.user.is_some() {
             break;
         }
-        plan = settled_plan(arguments)?;
+        plan = settled_plan(arguments, &tried)?;
     }
-    let sentence = format!("moved {} of {total} homes", moved.len());
+    let sentence = match tried.len() {
+        0 => NOTHING_TO_MOVE.to_owned(),
+        homes => format!("moved {} of {homes} homes", moved.len()),
+    };
     target.report(&json!({"Moved": moved, "Failed": failed}), &sentence);
+    if !moved.is_empty() {
+        output::note(OLD_COPIES);
+    }
     if failed.is_empty() {
         return Ok(());
     }
-    Err(CliError::failed(
-        "some moves have failed; run the command again, with --close-first for busy homes",
-    ))
+    Err(CliError::failed("some homes have stayed where they were, for the reasons above"))
 }
 
-/// Returns the plan for the parts that the datasource will have.
-fn settled_plan(arguments: &SpreadHomesArguments) -> Result<Value, CliError> {
-    let login = arguments.user.as_deref().unwrap_or_default();
-    let request = json!({"Datasource": arguments.name, "Login": login});
+/// Returns the plan for the parts that the datasource will have, without the homes in `skip`.
+fn settled_plan(
+    arguments: &SpreadHomesArguments,
+    skip: &BTreeSet<String>,
+) -> Result<Value, CliError> {
+    let request = json!({
+        "Datasource": arguments.name,
+        "Login": arguments.user.as_deref().unwrap_or_default(),
+        "Again": arguments.again,
+        "Skip": skip,
+    });
     for waited in 0..PARTS_WAIT_SECONDS {
         let target = arguments.target.waiting(PLAN_PATIENCE);
         let plan = target.call("POST /a/skep/spread/plan", &request)?;
@@ -121,10 +145,11 @@ fn print_plan(target: &RestTarget, plan: &Value) {
         return;
     }
     let moves = items(&plan["Moves"]);
-    table::print(moves, &COLUMNS, "no home needs to move");
+    table::print(moves, &COLUMNS, NOTHING_TO_MOVE);
     if !moves.is_empty() {
         output::line(format!("homes that would move: {}", plan["Total"]));
         output::note(WHAT_ENDS);
+        output::note(OLD_COPIES);
     }
 }
 

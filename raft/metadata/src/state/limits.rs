@@ -16,7 +16,7 @@ pub(crate) const SAVE_PAUSE_SECONDS: u64 = 15;
 /// The maximum number of versions of a temporary file that can continue a saved one.
 pub(crate) const SAVE_VERSIONS_MAX: u64 = 8;
 /// The time for which a free name passes on the restrictions of the file that had it.
-pub(crate) const INHERITANCE_SECONDS: u64 = 3_600;
+pub const INHERITANCE_SECONDS: u64 = 3_600;
 /// The maximum number of versions of a file that gets a new id in order to inherit restrictions.
 pub(crate) const HEIR_VERSIONS_MAX: usize = 500;
 /// The maximum number of direct members of a folder that gets a new id.

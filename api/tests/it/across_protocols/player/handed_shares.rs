@@ -125,6 +125,18 @@ impl Player<'_> {
         Ok(())
     }
 
+    /// Checks that every share serves the same current files as before.
+    pub(super) async fn check_same_shares(&self, before: &[Observation]) -> Result<(), Fault> {
+        for (share, before) in self.watched.iter().zip(before) {
+            let after = self.observe(share).await;
+            let is_same = after.current == before.current && after.all.is_subset(&before.all);
+            Property::Shares.require(is_same, || {
+                format!("{} served {before:?}, and now {after:?}", share.entrance.top)
+            })?;
+        }
+        Ok(())
+    }
+
     /// Returns true if a share works, and the administrator has treated its two owners alike.
     fn must_go_on(&self, departure: Departure, share: &Watched, before: &Observation) -> bool {
         let Some(heir) = departure.heir else { return false };

@@ -120,7 +120,7 @@ impl Player<'_> {
     }
 
     /// Returns the versions in an area, except those that a policy may take at any moment.
-    fn versions_in(&self, area: Area) -> Vec<(&Place, Selector, Content)> {
+    pub(super) fn versions_in(&self, area: Area) -> Vec<(&Place, Selector, Content)> {
         let mut all = Vec::new();
         for (place, file) in self.now().files.iter().filter(|(at, _)| at.area == area) {
             for (index, version) in file.versions.iter().enumerate() {

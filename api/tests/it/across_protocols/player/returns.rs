@@ -20,7 +20,7 @@ const INTO_SHARES: &str = "into-shares";
 impl Player<'_> {
     pub(super) async fn undo(&mut self, undo: Undo) -> Played {
         let world = self.world;
-        let start = self.snapshots.len().saturating_sub(undo.steps + 1);
+        let start = self.snapshots.len().saturating_sub(undo.steps + 1).max(self.history_start);
         let since = self.snapshots[start].instant;
         if since <= world.node.clock.micros() - HISTORY_SECONDS * 1_000_000 {
             return Ok(false);
@@ -62,7 +62,7 @@ impl Player<'_> {
 
     /// Restores each state, and checks the readers after each.
     pub(super) async fn restore_all(&mut self) -> Result<(), Fault> {
-        for state in history::restorable(self.world, &self.oracle, &self.snapshots) {
+        for state in history::restorable(self.world, &self.oracle, self.history()) {
             let mut consent = Consent::Withheld;
             let mut said = history::restore_by_job(self.world, &state, consent).await;
             if said.as_ref().is_err_and(|why| why.contains(INTO_SHARES)) {

@@ -1,16 +1,18 @@
 //! Carries the origin of a recycled entry to another part, when a hand-over moves its whole bin.
 //! The entry keeps its restrictions and can be restored. Its time in the bin begins again.
 
+use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use super::recycle;
 use crate::command::files::note;
 use crate::keys::{ByIdKey, EntryMetaKey, TrailingName};
+use crate::level::Level;
 use crate::state::access::reach::origin::{self, BinOrigin};
 use crate::state::files::{path, tree};
-use crate::state::read;
 use crate::state::rejection::Stop;
 use crate::state::transaction::Transaction;
+use crate::state::{lineage, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{ByIdRecord, CarriedOrigin};
 
@@ -59,8 +61,14 @@ pub(crate) fn adopt(
     if was.recycled_at == 0 {
         BinOrigin::default().store(transaction, &member)?;
     }
-    let CarriedOrigin { recycled_from, recycled_as, saved_into, deleted_at, deleted_by, .. } =
-        carried.clone();
+    let CarriedOrigin {
+        mut recycled_from, recycled_as, saved_into, deleted_at, deleted_by, ..
+    } = carried.clone();
+    if transaction.level() >= Level::FOUR {
+        for folder in &mut recycled_from {
+            follow(transaction.state(), folder)?;
+        }
+    }
     let (_, queued) = tree::by_id(transaction, entry)?;
     let record =
         ByIdRecord { recycled_from, recycled_as, saved_into, deleted_at, deleted_by, ..queued };
@@ -68,5 +76,20 @@ pub(crate) fn adopt(
     origin::mark(transaction, &member.chain)?;
     let note_json = Some(carried.note_json.clone()).filter(|it| !it.is_empty());
     note::write(transaction, entry, recycle::NOTE, note_json)?;
+    Ok(())
+}
+
+/// Replaces a folder's id by that of its successor here, if exactly one entry can be that. A rule
+/// on paths needs the folder's name, and hides the entry without it.
+fn follow(state: &dyn ReadState, folder: &mut Bytes) -> Result<(), StateError> {
+    let Ok(former) = EntryId::try_from(folder.as_ref()) else { return Ok(()) };
+    let mut present = Vec::new();
+    for row in lineage::relatives(state, former) {
+        let entry = row?.0.entry;
+        present.extend(path::locate(state, entry)?.map(|_located| entry));
+    }
+    if let [successor] = present[..] {
+        *folder = tree::bytes_of(successor);
+    }
     Ok(())
 }
