@@ -100,9 +100,16 @@ pub fn kill(pid: u32, program: &Path) {
 /// Waits until a killed process is gone.
 pub fn wait_gone(pid: u32, program: &Path) {
     let begun = Instant::now();
-    while runs(pid, program) && begun.elapsed() < GONE_MAX {
+    while (runs(pid, program) || is_ending(pid)) && begun.elapsed() < GONE_MAX {
         std::thread::sleep(Duration::from_millis(2));
     }
+}
+
+/// Returns true if a process has lost its memory, but a thread of it may still hold file locks.
+fn is_ending(pid: u32) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    let is_over = status.contains("State:\tZ") && status.contains("Threads:\t1\n");
+    !status.is_empty() && !status.contains("VmRSS:") && !is_over
 }
 
 /// Returns whether a process is running `program`, to guard against pid reuse.

@@ -115,16 +115,20 @@ pub(crate) async fn study(
                 let title = format!("{}: beside {}", row.name, rival.name());
                 output::progress(&title);
                 // A failure may have left a server dead, so the next row gets new clusters too.
-                let mut own = match stage.take() {
-                    Some(own) => own,
-                    None => {
-                        let tls = row.has_tls.then(|| Arc::clone(&certificate));
-                        DuelStage::start(options, rival, programs, tls).await?
-                    }
+                let measured = async {
+                    let mut own = match stage.take() {
+                        Some(own) => own,
+                        None => {
+                            let tls = row.has_tls.then(|| Arc::clone(&certificate));
+                            DuelStage::start(options, rival, programs, tls).await?
+                        }
+                    };
+                    let found = duel(options, rival, row, &own.sides, &mut own.data).await?;
+                    own.skep.check_replicas().await?;
+                    Ok::<_, Fault>((found, own))
                 };
-                let found = duel(options, rival, row, &own.sides, &mut own.data).await;
-                match own.skep.check_replicas().await.and(found) {
-                    Ok(found) => {
+                match Box::pin(measured).await {
+                    Ok((found, own)) => {
                         duels.push(found);
                         stage = Some(own);
                     }

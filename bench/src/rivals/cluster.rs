@@ -91,7 +91,12 @@ impl RivalCluster {
         rival.launch(self).await?;
         let side = &self.side()?;
         let uploader = Uploader { side, bucket: self.bucket.clone() };
-        patiently(async || uploader.send(Method::PUT, "", SendBody::Empty).await).await?;
+        // An attempt that has failed may still have created the bucket.
+        let create = async || match uploader.send(Method::PUT, "", SendBody::Empty).await {
+            Err(fault) if fault.to_string().contains("BucketAlreadyOwnedByYou") => Ok(()),
+            created => created.map(drop),
+        };
+        patiently(create).await?;
         if self.preload.is_some() {
             side.pids.iter().copied().try_for_each(Preload::check_loaded)?;
         }
