@@ -98,6 +98,16 @@ test('a folder has versions and a past @long', async ({ page, admin }) => {
   await expect(row(page, 'Site plan.pdf')).toContainText('Moved to Drawings');
   await row(page, 'Tender').getByRole('checkbox').check();
   await photograph(page, 'time-travel');
+
+  const damaged = FILES.map(({ name }) => name).filter((name) => /\.(xlsx|dwg|csv)$/.test(name));
+  for (const name of damaged) await ben.put(`${FOLDER}/${name}`, randomBytes(1000));
+  await chiara.put(`${FOLDER}/Steel order.xlsx`, randomBytes(97_000));
+  await page.goto('/f/common-files');
+  await row(page, 'Harbour bridge').click({ button: 'right' });
+  await page.getByRole('menuitem', { name: 'Undo changes…' }).click();
+  await page.getByRole('link', { name: 'Ben' }).click();
+  await expect(button(page, 'Undo these changes')).toBeEnabled();
+  await photograph(page, 'undo');
 });
 
 test('the overview shows a dead node among six @long', async ({ page, admin, cluster }) => {
