@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { untrack } from 'svelte';
   import { t } from '../../language/language';
   import Checkboxes from '../../ui/Checkboxes.svelte';
   import SelectField from '../../ui/SelectField.svelte';
@@ -7,7 +8,7 @@
 
   let { value = $bindable(), zone = $bindable() }: { value: string; zone: string } = $props();
 
-  const zones = [zone, 'UTC', ...Intl.supportedValuesOf('timeZone')].sort();
+  const zones = [untrack(() => zone), 'UTC', ...Intl.supportedValuesOf('timeZone')].sort();
   const schedule = $derived(scheduleOf(value));
 
   function change(some: Partial<typeof schedule>) {

@@ -1,5 +1,6 @@
 <!-- One moment, or two with a slash between them. The fields show the browser's own time. -->
 <script lang="ts">
+  import { untrack } from 'svelte';
   import { t } from '../../language/language';
   import TextField from '../../ui/TextField.svelte';
 
@@ -7,7 +8,7 @@
 
   const local = (moment: string) =>
     new Date(moment).toLocaleString('sv').slice(0, 16).replace(' ', 'T');
-  const shown = $state(value.split('/').map(local));
+  const shown = $state(untrack(() => value.split('/').map(local)));
   const labels = shown.length > 1 ? [t`From`, t`Until`] : [t`Date`];
 
   function change(index: number, typed: string) {

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { untrack } from 'svelte';
   import { t } from '../../language/language';
   import Checkbox from '../../ui/Checkbox.svelte';
   import { patternOf, wordsOf, type Words } from './patterns';
@@ -9,7 +10,7 @@
     value = $bindable(),
   }: { label: string; isExtension: boolean; value: string } = $props();
 
-  let words = $state.raw(wordsOf(value));
+  let words = $state.raw(untrack(() => wordsOf(value)));
 
   function change(some: Partial<Words>) {
     words = { ...words, ...some };

@@ -1,5 +1,6 @@
 <!-- Edits a list of texts, one in each line. -->
 <script lang="ts">
+  import { untrack } from 'svelte';
   import Field from '../../ui/Field.svelte';
 
   let {
@@ -7,7 +8,7 @@
     hint,
     value = $bindable(),
   }: { label: string; hint: string; value?: string[] } = $props();
-  let text = $state(value?.join('\n') ?? '');
+  let text = $state(untrack(() => value?.join('\n') ?? ''));
 
   function change(typed: string) {
     text = typed;
