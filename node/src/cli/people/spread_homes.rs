@@ -26,7 +26,8 @@ a moved home keeps its versions, recycle bins, shares, comments and denials. Its
 activities and feed begin again, so what was deleted permanently can no longer be restored, and
 webhooks send `resync`. Its entries get new ids, so tokens that are scoped to one must be made
 again. Unfinished uploads start over, and idempotency keys are forgotten. A home stays if it has a
-lock or a workspace's folder, or if something restricted has left its path there within the hour";
+lock or a workspace's folder, or if something restricted has left its path there within the hour.
+A dry run does not look for these";
 
 const OLD_COPIES: &str = "\
 the old copy of a moved home takes room and datasource quota, with all its versions, for as long as
