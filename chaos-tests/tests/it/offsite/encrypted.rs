@@ -114,6 +114,8 @@ async fn live_through_faults(flags: &str) -> BackupSite {
     let returned = site.cluster.client(2);
     markers::read_back(&returned).await;
     assert!(returned.counter("skep_raft_snapshots_installed_total").await.unwrap() > 0);
+    // The entries with the first markers have been purged.
+    markers::write_inline(&returned).await;
     site.run("backup rows");
 
     let mut run = site.command("backup run to --limit 1KiB --scratch scratch").spawn().unwrap();

@@ -83,10 +83,16 @@ pub(super) async fn write_all(site: &BackupSite) {
     chat.hear(CHAT, &client).await;
 }
 
+/// Writes a file whose name and content pass through the log.
+pub(super) async fn write_inline(client: &Client) {
+    let put = client.request(Method::PUT, &format!("/dav/common-files/{NAME}.txt"));
+    accepted(put.body(text(INLINE, 1))).await;
+}
+
 /// Writes through WebDAV, the sync clients' front end, S3 and the page's uploads.
 pub(super) async fn write_files(client: &Client) {
     let put = |path: &str| client.request(Method::PUT, path);
-    accepted(put(&format!("/dav/common-files/{NAME}.txt")).body(text(INLINE, 1))).await;
+    write_inline(client).await;
     accepted(put("/remote.php/webdav/common-files/copied").body(text(COPIED, 2_000))).await;
     let token = client.token().await.unwrap();
     accepted(client.s3(&token, Method::PUT, "common-files/coded", "").body(text(CODED, 40_000)))
