@@ -16,6 +16,7 @@ mod batch;
 mod candidates;
 mod cipher;
 mod compaction;
+mod direct_read;
 mod errors;
 mod events;
 mod failpoints;

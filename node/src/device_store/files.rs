@@ -8,9 +8,12 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+use bytes::BytesMut;
 use rustix::buffer::spare_capacity;
 use rustix::fs::{Advice, FallocateFlags, Mode, OFlags};
 use rustix::io::{ReadWriteFlags, pread, preadv2, pwritev, retry_on_intr};
+
+use super::direct_read;
 
 /// A segment file. It has no cursor; every read and write takes an offset.
 pub trait SegmentFile: Send + Sync + fmt::Debug {
@@ -39,6 +42,15 @@ pub trait SegmentFile: Send + Sync + fmt::Debug {
     fn read_cached_vec_at(&self, length: usize, offset: u64) -> Option<Vec<u8>> {
         let mut bytes = vec![0; length];
         self.read_cached_at(&mut [IoSliceMut::new(&mut bytes)], offset).then_some(bytes)
+    }
+
+    /// Reads `length` bytes from an aligned `offset` without the page cache. Returns `None` if they
+    /// have been read recently, or must be read through the cache for another reason.
+    ///
+    /// # Errors
+    /// Any file system error.
+    fn read_uncached_at(&self, _length: usize, _offset: u64) -> io::Result<Option<BytesMut>> {
+        Ok(None)
     }
 
     /// Asks the kernel to fetch only the bytes that are read.
@@ -197,7 +209,7 @@ impl SystemFile {
         let open = || {
             // The file may have been renamed, so open it through its descriptor.
             let path = format!("/proc/self/fd/{}", self.file.as_raw_fd());
-            let flags = OFlags::WRONLY | OFlags::DIRECT | OFlags::CLOEXEC;
+            let flags = OFlags::RDWR | OFlags::DIRECT | OFlags::CLOEXEC;
             rustix::fs::open(path, flags, Mode::empty()).ok().map(File::from)
         };
         self.direct.get_or_init(open).as_ref()
@@ -246,6 +258,11 @@ impl SegmentFile for SystemFile {
         // SAFETY: the kernel has just written this many bytes, and they fit.
         unsafe { bytes.set_len(length) };
         Some(bytes)
+    }
+
+    fn read_uncached_at(&self, length: usize, offset: u64) -> io::Result<Option<BytesMut>> {
+        let direct = direct_read::is_first_read(&self.file, offset).then(|| self.direct());
+        direct.flatten().map_or(Ok(None), |direct| direct_read::read(direct, length, offset))
     }
 
     fn disable_read_ahead(&self) {

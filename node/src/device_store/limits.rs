@@ -7,8 +7,8 @@ pub use skep_frames::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 /// Shards with a payload of at least this length go into the large class.
 pub const LARGE_BYTES_MIN: u32 = 64 * 1024;
 
-/// Shards of chunks with at least this length bypass the page cache when they are written. Smaller
-/// files stay in it, because they are often read again soon.
+/// Shards of chunks with at least this length bypass the page cache when they are written and first
+/// read. Smaller files stay in it, because they are often read again soon.
 pub const UNCACHED_CHUNK_BYTES_MIN: u32 = 4 * 1024 * 1024;
 
 /// The longest payload that is read without a reader thread if it is in the page cache.

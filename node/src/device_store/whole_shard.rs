@@ -6,12 +6,12 @@
 use std::io;
 use std::ops::Range;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use skep_placement::checksum::verify_blocks;
 
 use super::cipher::RecordCipher;
 use super::index::IndexEntry;
-use super::limits::CACHED_READ_BYTES_MAX;
+use super::limits::{CACHED_READ_BYTES_MAX, UNCACHED_CHUNK_BYTES_MIN};
 use super::metrics::SHARD_BLOCKS_READ;
 use super::reader::is_record_of;
 use super::record::{HEADER_LENGTH, RecordHeader, nonce_of, payload_offset};
@@ -34,7 +34,7 @@ pub(super) fn read_cached(
     let segment = shared.segments.get_if_open(entry.location.segment)?;
     let length = record_length(&segment, &entry);
     let record = segment.file.read_cached_vec_at(length, entry.location.offset)?;
-    decode(shared, &segment, &entry, record, check)
+    decode(shared, &segment, &entry, Bytes::from(record).into(), check)
 }
 
 /// Returns a shard, if `blocks` covers all of it and it is intact. Blocks.
@@ -46,12 +46,22 @@ pub(super) fn read(
 ) -> io::Result<Option<ShardBlocks>> {
     let segment = is_whole(entry, blocks).then(|| shared.segments.get(entry.location.segment));
     let Some(Ok(segment)) = segment else { return Ok(None) };
-    match segment.file.read_vec_at(record_length(&segment, entry), entry.location.offset) {
+    match read_record(&segment, entry) {
         Ok(record) => Ok(decode(shared, &segment, entry, record, check)),
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
         // A failing disk may take long over each attempt.
         Err(error) => Err(error),
     }
+}
+
+fn read_record(segment: &Segment, entry: &IndexEntry) -> io::Result<BytesMut> {
+    let length = record_length(segment, entry);
+    if entry.header.plaintext_length >= UNCACHED_CHUNK_BYTES_MIN
+        && let Some(record) = segment.file.read_uncached_at(length, entry.location.offset)?
+    {
+        return Ok(record);
+    }
+    Ok(Bytes::from(segment.file.read_vec_at(length, entry.location.offset)?).into())
 }
 
 fn is_whole(entry: &IndexEntry, blocks: &Range<u32>) -> bool {
@@ -69,7 +79,7 @@ fn decode(
     shared: &DeviceContext,
     segment: &Segment,
     entry: &IndexEntry,
-    mut record: Vec<u8>,
+    mut record: BytesMut,
     check: BlockCheck,
 ) -> Option<ShardBlocks> {
     let shard = entry.header;
@@ -87,6 +97,6 @@ fn decode(
         verify_blocks(shard.key().address(), 0, payload, &checksums).ok()?;
     }
     shared.count(&shared.counts.blocks_read, SHARD_BLOCKS_READ, shard.blocks().into());
-    let payload = Bytes::from(record).split_off(payload_at);
+    let payload = record.freeze().split_off(payload_at);
     Some(ShardBlocks { header: shard, first_block: 0, payload, checksums })
 }
