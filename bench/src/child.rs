@@ -90,10 +90,15 @@ pub fn exit_with_parent(parent: u32) -> Result<(), Fault> {
 
 /// Sends SIGKILL to a process if it is still running `program`.
 pub fn kill(pid: u32, program: &Path) {
+    send(Signal::KILL, pid, program);
+}
+
+/// Sends a signal to a process if it is still running `program`.
+pub(crate) fn send(signal: Signal, pid: u32, program: &Path) {
     if runs(pid, program)
         && let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw)
     {
-        let _already_gone = kill_process(pid, Signal::KILL);
+        let _already_gone = kill_process(pid, signal);
     }
 }
 

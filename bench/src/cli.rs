@@ -79,6 +79,9 @@ pub(crate) struct LaterOptions {
     #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
     #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]
     pub(crate) backup: Option<PathBuf>,
+    /// Measure nothing, but run the load from which profile-guided optimisation learns
+    #[arg(long, conflicts_with_all = ["list", "before", "target"])]
+    pub(crate) train: bool,
 }
 
 /// The roles in which a run starts further copies of this binary.

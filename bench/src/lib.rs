@@ -43,6 +43,7 @@ mod sockets;
 mod study;
 pub mod svg;
 pub mod table;
+mod training;
 mod versioning;
 mod webhooks;
 pub mod work_folder;

@@ -25,7 +25,7 @@ pub(crate) struct LoopbackCertificate {
 }
 
 impl LoopbackCertificate {
-    pub(super) fn create(below: &Path) -> Result<Self, Fault> {
+    pub(crate) fn create(below: &Path) -> Result<Self, Fault> {
         Self::create_in(cluster_folder(below)?)
             .map_err(|error| Fault::io("create", "a certificate", error))
     }

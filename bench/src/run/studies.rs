@@ -8,12 +8,15 @@ use crate::cli::{LaterOptions, RunOptions};
 use crate::fault::Fault;
 use crate::study::Study;
 use crate::{
-    ageing, backup, counts, delay, encryption, large, rivals, scale, scanning, sockets, versioning,
-    webhooks,
+    ageing, backup, counts, delay, encryption, large, rivals, scale, scanning, sockets, training,
+    versioning, webhooks,
 };
 
 /// Runs the study that the options ask for, or else the usual rows.
 pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode, Fault> {
+    if later.train {
+        return train(options);
+    }
     if let Some(delay) = later.delay.map(Duration::from_millis) {
         let options = &with_few_rows(options, &delay::row_names());
         return conduct(options, delay::row_names(), async |rows| {
@@ -81,6 +84,11 @@ pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode
         });
     }
     super::run(options)
+}
+
+fn train(options: &RunOptions) -> Result<ExitCode, Fault> {
+    let options = &with_few_rows(options, &["training".to_owned()]);
+    supervised(options, training::run(options)).map(|_| ExitCode::SUCCESS)
 }
 
 /// Names the rows of a study that writes little, so that it needs only the disk space of a few.

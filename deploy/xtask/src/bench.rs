@@ -10,7 +10,7 @@ mod rivals;
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
 use crate::profile::Profile;
-use crate::{build, output, packages, rocksdb, target};
+use crate::{build, output, packages, pgo, rocksdb, target};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
@@ -44,9 +44,11 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
     if !options.list {
         output::heading("Building");
         packages::ensure(&packages::TO_BUILD)?;
+        let built = if options.pgo { pgo::skep()? } else { build::skep_in(options.profile())? };
+        let kind = if options.pgo { ", built with --pgo" } else { "" };
         // Use a copy, because another build may replace the binary while the benchmark runs.
-        let ours = copy(&build::skep_in(options.profile())?, &folder.join("skep-measured"))?;
-        command.arg("--skep").arg(ours).args(["--commit", &described(&root)?]);
+        let ours = copy(&built, &folder.join("skep-measured"))?;
+        command.arg("--skep").arg(ours).args(["--commit", &(described(&root)? + kind)]);
         if let Some(commit) = &options.compare {
             let before = build_commit(&root, commit, options.profile(), &folder)?;
             command.arg("--before").arg(before).args(["--before-name", commit]);

@@ -13,7 +13,7 @@ use std::process::{Command, ExitCode};
 use clap::Args;
 
 use crate::fault::Fault;
-use crate::{build, output, packages, target, web};
+use crate::{build, output, packages, pgo, target, web};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -47,6 +47,10 @@ pub(crate) struct DistOptions {
     /// Folder for the package and the tarball [default: dist in the target folder]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+    /// Build with profile-guided optimisation, which takes over twice as long and speeds up small
+    /// requests
+    #[arg(long, conflicts_with = "binary")]
+    pgo: bool,
 }
 
 /// Runs the command.
@@ -57,7 +61,7 @@ pub(crate) fn run(options: &DistOptions) -> Result<ExitCode, Fault> {
         None => {
             packages::ensure(&packages::TO_BUILD)?;
             web::build()?;
-            build::skep()?
+            if options.pgo { pgo::skep()? } else { build::skep()? }
         }
     };
     let folder = match &options.out {

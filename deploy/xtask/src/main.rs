@@ -21,6 +21,7 @@ mod machine;
 mod mutants;
 mod output;
 mod packages;
+mod pgo;
 mod profile;
 mod releases;
 mod rocksdb;

@@ -81,6 +81,9 @@ pub(crate) struct BenchOptions {
     /// Build with the profile `tune`, which is quicker after an edit; stores no results
     #[arg(long)]
     pub(crate) tune: bool,
+    /// Measure the build of `cargo xtask dist --pgo`; --compare still builds a plain release
+    #[arg(long, conflicts_with_all = ["tune", "counts"])]
+    pub(crate) pgo: bool,
     /// List the rows and exit
     #[arg(long)]
     pub(crate) list: bool,
