@@ -18,7 +18,7 @@ use skep_admission::fair_share::{self, Meter};
 use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{LinkRecord, WorkspaceRecord, WorkspaceRoot};
-use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::time::timeout_at;
 
 use crate::app::{App, Caller};
@@ -32,7 +32,7 @@ use crate::secret::Secret;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::sharing::visitors::LinkRequest;
-use crate::service::sharing::{link_ended, recipients};
+use crate::service::sharing::{link_ended, recipients, roots};
 
 /// The unverified parts of a request with which a visitor arrives.
 #[derive(Clone, Copy, Default)]
@@ -203,16 +203,13 @@ async fn open(
     if recipient.is_none() && (settings.only_recipients || address != settings.hash) {
         return Ok(None);
     }
-    let entry = EntryId::try_from(root.entry.as_ref()).unwrap_or_default();
-    let datasource = DatasourceId(root.datasource);
-    let located = app.service().located(datasource, entry, context).await?;
-    let Some(mut found) = located.filter(|found| found.is_open_to_share(root.shared_at)) else {
+    let Some(mut found) = roots::located(app.service(), &share, &root, context).await? else {
         return Ok(None);
     };
     let now_micros = app.authenticator().now_micros(view)?;
     let facts = Facts { request: Arc::clone(&context.facts), now_micros };
     let who = Identity::of_link(record_id(&share.id), settings.revision);
-    let target = found.target(datasource);
+    let target = found.target(DatasourceId(root.datasource));
     let rights = rights::rights_on(view, &who, &facts, &share, &target)?;
     if rights == 0 || !time_bounds::is_in_period(app.service(), view, &share)? {
         return Ok(None);

@@ -19,6 +19,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId};
 
 use self::routing::PartRoute;
+pub(crate) use self::routing::is_in_closed_home;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Subject, is_write};
 use crate::error_code::{ErrorCode, Failure};

@@ -4,17 +4,20 @@ use std::collections::BTreeMap;
 
 use skep_metadata::level::Level;
 use skep_metadata::state::rights::{self, Target, bits};
-use skep_metadata::wire::meta::v1::{Entry, WorkspaceRecord, WorkspaceRoot, WorkspaceScope};
+use skep_metadata::wire::meta::v1::{
+    Entry, LocateAnswer, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
+};
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::{Share, bad, forbidden, no_share};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
+use crate::request::context::RequestContext;
 use crate::service::files::tree::{StatRequest, entry_id, is_folder};
 use crate::service::objects::read_only;
 use crate::service::paths::by_id::{place_of_text, place_of_uuid};
-use crate::service::paths::place::Place;
+use crate::service::paths::place::{Place, is_in_closed_home, moving_home};
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::{Service, id_bytes};
@@ -240,6 +243,29 @@ async fn open(
     let place = place.filter(can_be_named).ok_or_else(no_share)?;
     let entry = stat(caller, &place).await?;
     if entry.entry == root.entry { Ok((place, entry)) } else { Err(no_share()) }
+}
+
+/// Locates a root of a share. Returns `None` if the share has lost it.
+///
+/// # Errors
+/// [`ErrorCode::Unavailable`] if it is missing because it moves to another part with its home.
+pub(crate) async fn located(
+    service: &Service,
+    share: &WorkspaceRecord,
+    root: &WorkspaceRoot,
+    context: &RequestContext,
+) -> Result<Option<LocateAnswer>, Failure> {
+    let datasource = DatasourceId(root.datasource);
+    if let Some(found) = service.located(datasource, entry_of(&root.entry), context).await? {
+        return Ok(found.is_open_to_share(root.shared_at).then_some(found));
+    }
+    // A view from after that answer has the closing, or else the share has followed already.
+    let view = service.metadata().system(context.deadline()).await?;
+    let is_closed =
+        view.shared_datasource(datasource)?.is_some_and(|it| is_in_closed_home(root, &it));
+    let present = view.shared_workspace(record_id(&share.id))?;
+    let has_followed = present.is_some_and(|it| it.roots.iter().all(|it| it.entry != root.entry));
+    if is_closed || has_followed { Err(moving_home()) } else { Ok(None) }
 }
 
 /// Returns the present place of a root in its parent workspace.

@@ -13,7 +13,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 use skep_raft::workers::WorkerName;
 
-use super::roots::{entry_of, trial_cell};
+use super::roots::{located, trial_cell};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::jobs::worker::cluster_context;
@@ -77,7 +77,7 @@ async fn check(
     let Some(owner) = owner.filter(|_| !has_ended) else { return Ok(()) };
     let (owner, mut is_broken) = (Identity::of_user(&owner)?, false);
     for root in &share.roots {
-        is_broken = is_broken || !works(service, view, &owner, root).await?;
+        is_broken = is_broken || !works(service, view, &owner, share, root).await?;
     }
     if is_broken == share.is_broken {
         return Ok(());
@@ -99,14 +99,12 @@ async fn works(
     service: &Service,
     view: &SystemView,
     owner: &Identity,
+    share: &WorkspaceRecord,
     root: &WorkspaceRoot,
 ) -> Result<bool, Failure> {
-    let (datasource, entry) = (DatasourceId(root.datasource), entry_of(&root.entry));
-    let located = service.located(datasource, entry, &cluster_context("check-shares")).await?;
-    let Some(found) = located.filter(|found| found.is_open_to_share(root.shared_at)) else {
-        return Ok(false);
-    };
-    let target = found.target(datasource);
+    let context = cluster_context("check-shares");
+    let Some(found) = located(service, share, root, &context).await? else { return Ok(false) };
+    let target = found.target(DatasourceId(root.datasource));
     gives_access(service, view, owner, root, &target)
 }
 

@@ -1,10 +1,10 @@
 //! Existing homes move to other parts.
 
-use futures_util::future::join;
+use futures_util::future::join3;
 use serde_json::{Value, json};
 use skep_metadata::wire::meta::v1::{
-    CancelJob, ClaimJob, ClosedHome, ClusterCommand, HomeStep, JobCommand, command, job_command,
-    part_command,
+    CancelJob, ClaimJob, ClosedHome, ClusterCommand, EntryPath, HomeStep, JobCommand, MoveEntry,
+    OpenHidden, TreeCommand, command, job_command, part_command, tree_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
 
@@ -40,6 +40,26 @@ impl Office {
     async fn change_job(&self, what: job_command::What) {
         let what = command::What::Job(JobCommand { what: Some(what) });
         self.node.propose_command(GroupId::SYSTEM, what).await;
+    }
+
+    /// Closes the home of Ana, which holds `cell`, for a job that no worker runs.
+    async fn close_home(&self, cell: &str) -> (ClosedHome, command::What) {
+        let request = self.planned_move("ana").await;
+        let queued = self.administer("POST", MOVE_ROUTE, request.clone()).await;
+        let bytes = |id: &str| bytes::Bytes::from(id.parse::<RecordId>().unwrap().0.to_vec());
+        let job = bytes(&text_of(&queued["Job"]));
+        let claim = ClaimJob { job: job.clone(), node: 1, lease_seconds: 600 };
+        self.change_job(job_command::What::Claim(claim)).await;
+        let view = self.node.metadata.system_stale();
+        let to = view.datasource_by_name(&text_of(&request["To"])).unwrap().unwrap().id;
+        let entry = view.workspace_by_slug(cell).unwrap().unwrap().roots[0].from_root.clone();
+        let closed = ClosedHome { user: bytes(&self.ana.id), job, to, entry };
+        let home = Some(closed.clone());
+        let old_part = self.node.home_group(&self.ana.id);
+        let close = part_command::What::CloseHome(HomeStep { part: old_part.0, home, lease: 1 });
+        let close = command::What::Cluster(ClusterCommand { what: Some(close.into()) });
+        self.node.propose_command(GroupId::SYSTEM, close.clone()).await;
+        (closed, close)
     }
 
     async fn check_counts(&self) {
@@ -94,6 +114,7 @@ async fn no_write_is_lost_and_no_file_looks_deleted_during_moves() {
     let office = Office::grown().await;
     let worker = office.node.start_worker();
     let cell = office.cell(&[(&office.bob.id, "rw")]).await;
+    let link = office.link(PLANS, json!({})).await;
     let is_done = std::sync::atomic::AtomicBool::new(false);
     let moving = async {
         for _ in 0..3 {
@@ -112,13 +133,20 @@ async fn no_write_is_lost_and_no_file_looks_deleted_during_moves() {
             let written = office.node.status_as(who, "PUT", &path, json!(number)).await;
             assert!(matches!(written, 201 | 503), "{path}: {written}");
             acknowledged.extend((written == 201).then(|| number.to_string()));
-            let read = office.send(who, "GET", &format!("/dav/{folder}/plan.txt")).await;
-            assert!(matches!(read.status.as_u16(), 200 | 503), "{folder}: {}", read.text());
+            // The body of a GET would break off if a share followed its folder just then.
+            let status = office.send(who, "HEAD", &format!("/dav/{folder}/plan.txt")).await.status;
+            assert!(matches!(status.as_u16(), 200 | 503), "{folder}: {status}");
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
         acknowledged
     };
-    let ((), mut acknowledged) = join(moving, writing).await;
+    let visiting = async {
+        while !is_done.load(std::sync::atomic::Ordering::Relaxed) {
+            let status = office.stranger("HEAD", &link, "/dav/plan.txt").await.status;
+            assert!(matches!(status.as_u16(), 200 | 503), "the link: {status}");
+        }
+    };
+    let ((), mut acknowledged, ()) = join3(moving, writing, visiting).await;
     let mut found = office.node.names(&office.ana.token, PLANS).await;
     acknowledged.sort();
     found.sort();
@@ -132,20 +160,8 @@ async fn no_write_is_lost_and_no_file_looks_deleted_during_moves() {
 async fn a_closed_home_turns_requests_away_until_its_stopped_job_is_swept() {
     let office = Office::grown().await;
     let cell = office.cell(&[(&office.bob.id, "r")]).await;
-    let request = office.planned_move("ana").await;
-    let queued = office.administer("POST", MOVE_ROUTE, request.clone()).await;
-    let bytes = |id: &str| bytes::Bytes::from(id.parse::<RecordId>().unwrap().0.to_vec());
-    let job = bytes(&text_of(&queued["Job"]));
-    let claim = ClaimJob { job: job.clone(), node: 1, lease_seconds: 600 };
-    office.change_job(job_command::What::Claim(claim)).await;
-    let view = office.node.metadata.system_stale();
-    let to = view.datasource_by_name(&text_of(&request["To"])).unwrap().unwrap().id;
-    let entry = view.workspace_by_slug(&cell.slug).unwrap().unwrap().roots[0].from_root.clone();
-    let home = Some(ClosedHome { user: bytes(&office.ana.id), job: job.clone(), to, entry });
     let old_part = office.node.home_group(&office.ana.id);
-    let close = part_command::What::CloseHome(HomeStep { part: old_part.0, home, lease: 1 });
-    let close = command::What::Cluster(ClusterCommand { what: Some(close.into()) });
-    office.node.propose_command(GroupId::SYSTEM, close.clone()).await;
+    let (ClosedHome { job, .. }, close) = office.close_home(&cell.slug).await;
 
     let own = format!("/dav/{PLAN}");
     for method in ["GET", "DELETE"] {
@@ -164,6 +180,28 @@ async fn a_closed_home_turns_requests_away_until_its_stopped_job_is_swept() {
     let late = skep_metadata::wire::meta::v1::Command { what: Some(close), ..Default::default() };
     let deadline = tokio::time::Instant::now() + std::time::Duration::from_secs(30);
     assert!(office.node.metadata.propose(GroupId::SYSTEM, late, deadline).await.is_err());
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_link_does_not_look_ended_before_it_follows_its_home() {
+    let office = Office::grown().await;
+    let cell = office.cell(&[(&office.bob.id, "r")]).await;
+    let link = office.link(PLANS, json!({})).await;
+    let (closed, _) = office.close_home(&cell.slug).await;
+    let hidden = bytes::Bytes::from_static(&[7; 16]);
+    let from = Some(EntryPath::new(closed.entry, Vec::new()));
+    let to = Some(EntryPath::new(hidden.clone(), vec!["source".to_owned()]));
+    for what in [
+        tree_command::What::OpenHidden(OpenHidden { entry: hidden }),
+        tree_command::What::MoveEntry(MoveEntry { from, to, ..MoveEntry::default() }),
+    ] {
+        let what = command::What::Tree(TreeCommand { what: Some(what) });
+        office.node.propose_command(office.node.home_group(&office.ana.id), what).await;
+    }
+    for path in ["", "/download/plan.txt", "/dav/plan.txt"] {
+        assert_eq!(office.stranger("GET", &link, path).await.status, 503, "{path}");
+    }
     office.close().await;
 }
 

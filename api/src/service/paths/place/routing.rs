@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use skep_metadata::state::lineage;
 use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{DatasourceRecord, WorkspaceRoot};
 use skep_placement::ids::{DatasourceId, RecordId};
 
 use super::{Place, has_named_roots};
@@ -34,6 +35,14 @@ impl PartRoute {
             Self::Recorded | Self::AllParts => None,
         }
     }
+}
+
+/// Returns true if a root in `part` lies in a home that is closed for a move.
+pub(crate) fn is_in_closed_home(root: &WorkspaceRoot, part: &DatasourceRecord) -> bool {
+    let above = || root.above.iter().chain([&root.from_root]);
+    let is_below = |home: &Bytes| above().any(|it| lineage::are_related(it, home));
+    let mut homes = part.closed_homes.iter().map(|closed| &closed.entry);
+    homes.any(|home| !home.is_empty() && is_below(home))
 }
 
 impl Place {
@@ -68,12 +77,7 @@ impl Place {
                 Ok(user) => (user, view.part_of_space(part.whole(), name)?),
                 Err(_no_home) => return Ok(false),
             },
-            _ => {
-                let above = || root.above.iter().chain([&root.from_root]);
-                let is_below = |home: &Bytes| above().any(|it| lineage::are_related(it, home));
-                let mut homes = part.closed_homes.iter().map(|closed| &closed.entry);
-                return Ok(homes.any(|home| !home.is_empty() && is_below(home)));
-            }
+            _ => return Ok(is_in_closed_home(root, &part)),
         };
         Ok(route != self.datasource() || part.closed_homes.iter().any(|it| it.user == user.0[..]))
     }
