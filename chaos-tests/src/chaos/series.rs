@@ -23,11 +23,14 @@ use super::sandbox::Sandbox;
 use super::testbed::{DATASOURCE, GROWTH, NODES_MAX, Testbed};
 use super::workload::{self, SiteOwner, Workload};
 use super::{eventually, require, say, verdict};
+use crate::wait::try_wait_for;
 
 /// The time for which all faults of a run are in force. It is usually longer than an election
 /// takes.
 const HOLD_MILLISECONDS: std::ops::Range<u64> = 1_000..3_500;
 const HOME_MOVE: &str = "/a/skep/spread/move";
+/// A register has hundreds of versions, which a move copies one by one, and again to catch up.
+const HOME_MOVE_LIMIT: Duration = Duration::from_secs(480);
 
 struct Series<'a> {
     options: &'a RunnerOptions,
@@ -252,7 +255,7 @@ impl Series<'_> {
     async fn finish_home_move(&self, mut request: Value) -> Result<(), String> {
         request["CloseFirst"] = true.into();
         let client = self.owners[0].at(&self.testbed.hosts[0].client);
-        eventually("the move of a home", async || {
+        try_wait_for("the move of a home", HOME_MOVE_LIMIT, async || {
             let state = workload::call(&client, Method::POST, HOME_MOVE, &request).await?;
             require(state["Job"] == "", state)
         })
