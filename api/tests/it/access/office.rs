@@ -122,6 +122,10 @@ async fn a_token_survives_a_sign_out_but_no_revocation() {
     office.expect_wopi(&session, "LOCK a 200\nPUT a 200\nUNLOCK a 200").await;
     node.call_as(admin, "DELETE", "/a/skep/sessions?user=eve", Value::Null).await;
     office.expect_wopi(&session, "GET 401").await;
+    let browser = Person { token: node.session_of("eve").await, ..browser };
+    let session = office.edit(&browser, FILE).await;
+    node.call_as(&browser, "DELETE", "/a/auth/tokens", Value::Null).await;
+    office.expect_wopi(&session, "GET 401").await;
 
     let (script, id) = office.with_token(ana, json!({})).await;
     let of_script = office.edit(&script, FILE).await;

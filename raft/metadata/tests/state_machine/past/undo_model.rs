@@ -254,15 +254,18 @@ fn an_undo_can_follow_one_for_a_later_time_or_another_author() {
 
 #[test]
 fn a_colleagues_work_that_an_undo_has_brought_back_stays() {
-    let (mut group, asked) = scene("put /x");
-    play(&mut group, "put /x", &by(ANA));
-    play(&mut group, "put /x", &by(BOB));
-    let by_bob = living(&group);
-    play(&mut group, "put /x", &by(3));
-    undo(&mut group, &UndoQuery { user: vec![3; 16].into(), ..asked.clone() }, 1);
-    let conflict = BTreeMap::from([("x".to_owned(), UndoObstacle::ChangedLater)]);
-    assert_eq!(undo(&mut group, &asked, 2), conflict);
-    assert_eq!(living(&group), by_bob);
+    // The second leaves the file in the very shape that Ana gave it.
+    for work in ["put /x", "mv /x /y, mv /y /x"] {
+        let (mut group, asked) = scene("put /x");
+        play(&mut group, "put /x", &by(ANA));
+        play(&mut group, work, &by(BOB));
+        let by_bob = living(&group);
+        play(&mut group, "put /x", &by(3));
+        undo(&mut group, &UndoQuery { user: vec![3; 16].into(), ..asked.clone() }, 1);
+        let conflict = BTreeMap::from([("x".to_owned(), UndoObstacle::ChangedLater)]);
+        assert_eq!(undo(&mut group, &asked, 2), conflict);
+        assert_eq!(living(&group), by_bob);
+    }
 }
 
 #[test]
