@@ -16,7 +16,7 @@ use ring::digest::{SHA256, digest};
 use serde_json::json;
 
 use super::visit::{Protocol, REQUEST_LIMIT, SeenValue, Visit};
-use super::{KeyKind, field};
+use super::{KeyKind, ROOT, field};
 use crate::chaos::history::KeyAction;
 use crate::chaos::text;
 use crate::content::random_bytes;
@@ -86,7 +86,8 @@ impl Visit<'_> {
         let content = self.content(number);
         let upload = || self.put(protocol, &self.path()).body(content.clone());
         match random.random_range(0..8) {
-            0 => return self.upload_in_parts(number).await,
+            // A home that moves leaves its unfinished uploads behind until they expire.
+            0 if self.site().owner.root == ROOT => return self.upload_in_parts(number).await,
             // The same bytes are stored twice.
             1 => self.change(KeyAction::Write(number), upload()).await?,
             // An upload breaks off, which must have no effect. Every second one is then repeated.
