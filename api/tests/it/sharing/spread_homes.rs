@@ -46,13 +46,16 @@ impl Office {
     async fn close_home(&self, cell: &str) -> (ClosedHome, command::What) {
         let request = self.planned_move("ana").await;
         let queued = self.administer("POST", MOVE_ROUTE, request.clone()).await;
-        let bytes = |id: &str| bytes::Bytes::from(id.parse::<RecordId>().unwrap().0.to_vec());
+        let bytes =
+            |id: &str| bytes::Bytes::from(id.parse::<RecordId>().expect("an id").0.to_vec());
         let job = bytes(&text_of(&queued["Job"]));
         let claim = ClaimJob { job: job.clone(), node: 1, lease_seconds: 600 };
         self.change_job(job_command::What::Claim(claim)).await;
         let view = self.node.metadata.system_stale();
-        let to = view.datasource_by_name(&text_of(&request["To"])).unwrap().unwrap().id;
-        let entry = view.workspace_by_slug(cell).unwrap().unwrap().roots[0].from_root.clone();
+        let to =
+            view.datasource_by_name(&text_of(&request["To"])).ok().flatten().expect("a part").id;
+        let cell = view.workspace_by_slug(cell).ok().flatten().expect("a cell");
+        let entry = cell.roots[0].from_root.clone();
         let closed = ClosedHome { user: bytes(&self.ana.id), job, to, entry };
         let home = Some(closed.clone());
         let old_part = self.node.home_group(&self.ana.id);
