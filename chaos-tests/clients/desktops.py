@@ -385,8 +385,12 @@ def across_upgrade(program, folder, stage):
         desktop.sync()
         assert_equal(desktop.files(), before)
         for path, content in before.items():
-            assert ADMIN.send("GET", f"/dav/{path}") == content, path
+            stored = path if path.split("/")[0] in tops else f"personal-files/{path}"
+            assert ADMIN.send("GET", f"/dav/{stored}") == content, path
             assert (desktop.folder / path).stat().st_ino == inodes[path], path
+    # An account from 0.2.0 on has its personal files at the top.
+    if (desktop.folder / "work").is_dir():
+        tops[0] = "."
     for top, name in itertools.product(tops, ["plan.txt", f"{stage}.txt"]):
         desktop.write(f"{top}/work/{name}", b"edited" * (int(stage) + 1))
 
