@@ -247,6 +247,8 @@ async fn open(
 
 /// Locates a root of a share. Returns `None` if the share has lost it.
 ///
+/// Public: its callers check the rights on what it finds.
+///
 /// # Errors
 /// [`ErrorCode::Unavailable`] if it is missing because it moves to another part with its home.
 pub(crate) async fn located(
