@@ -192,6 +192,8 @@ losses() (
     await on n3 node replace n1 --yes
     settle
     has_files
+    # The new node may call it once while it replays the log.
+    sleep 5
     ! prints BadCertificate podman logs --since 5s skep-n2-1 || fail "its predecessor is called"
 
     echo "only the backup and the sheet remain, and are restored with a new key"
