@@ -55,6 +55,40 @@ fn a_datasource_is_spread_and_its_spaces_are_placed() {
 }
 
 #[test]
+fn a_closed_home_is_reopened_or_switched() {
+    use part_command::What;
+    let mut group = at_newest_level(made());
+    add_user(&mut group, ANA, "ana");
+    for what in [
+        What::Spread(meta::SpreadDatasource { datasource: 2, spaces: 1 }),
+        What::Add(meta::AddParts { datasource: 2, bootstrap_node: 1 }),
+        What::Open(3),
+    ] {
+        cluster(&mut group, what.into()).unwrap();
+    }
+    let job = meta::JobRecord {
+        id: id(50),
+        name: "move".to_owned(),
+        user: id(ANA),
+        ..Default::default()
+    };
+    for what in [
+        job_command::What::Create(meta::CreateJob { job: Some(job) }),
+        job_command::What::Claim(meta::ClaimJob { job: id(50), node: 1, lease_seconds: 600 }),
+    ] {
+        group.run(command::What::Job(meta::JobCommand { what: Some(what) })).unwrap();
+    }
+    let home = meta::ClosedHome { user: id(ANA), job: id(50), to: 3, entry: entry_id(51) };
+    let step = meta::HomeStep { part: 2, home: Some(home), lease: 1 };
+    let mut is_done =
+        |what: fn(meta::HomeStep) -> What| cluster(&mut group, what(step.clone()).into()).is_ok();
+    assert!(is_done(What::CloseHome) && is_done(What::ReopenHome));
+    assert!(!is_done(What::SwitchHome), "the home is open again");
+    assert!(is_done(What::CloseHome) && is_done(What::SwitchHome));
+    assert!(!is_done(What::CloseHome), "the home has left its part");
+}
+
+#[test]
 fn a_late_report_does_not_bring_back_a_deleted_webhook() {
     use meta::webhook_command::What;
     let mut group = at_newest_level(made());
@@ -146,8 +180,15 @@ fn settings_backups_and_jobs_are_changed() {
     let mut group = at_newest_level(made());
     let organisation = meta::Organisation { name: "Example".to_owned(), ..Default::default() };
     let run = Some(meta::RunningBackup { step: "packs".to_owned(), ..Default::default() });
+    let office = meta::OfficeSettings {
+        editor_url: "https://editor.example".to_owned(),
+        networks: vec!["192.0.2.0/24".to_owned()],
+        skep_url: "https://files.example".to_owned(),
+        ..Default::default()
+    };
     for what in [
         cluster_command::What::PutOrganisation(organisation.clone()),
+        cluster_command::What::PutOffice(office),
         backup_command::What::Renew(meta::RenewBackup { target: "/to".to_owned(), run }).into(),
         backup_command::What::FreeUnknown(meta::FreeUnknownShards {}).into(),
         backup_command::What::FinishRestore(meta::FinishRestore {}).into(),
