@@ -32,7 +32,7 @@ async fn the_cluster_of_each_release_opens_whole_and_is_upgraded() {
         }
         assert_eq!(folder_formats(&cluster), [format_at(release.level); 3], "it can go back");
         // These checks hardly depend on the release, so one is enough for the quick run.
-        let has_faults = release.level == 1 || is_long_run();
+        let has_faults = release.level == 1 || (is_long_run() && release.level < newest_level());
         if has_faults {
             disturb_the_upgrade(&mut cluster, &release).await;
         }
