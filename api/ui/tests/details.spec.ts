@@ -46,6 +46,8 @@ test('a drain is estimated, and followed from device to device @long', async ({ 
   await expect(page.locator('.facts')).toContainText(/Size\s*\d chunks?.*Queue\s*\d chunk/);
   await expect(page.locator('.facts')).toContainText(/Earlier devices\s*Device \d of node n4/);
   await inspect(page, 'placement');
+  // A drained node has no place for a successor, and the last test replaces this one.
+  await admin.call('POST', ACTIONS, { action: 'undrain_node', node: 'n4' });
   await throttle(null);
   await admin.call('POST', ACTIONS, { action: 'resume_worker', worker: 'move' });
 });

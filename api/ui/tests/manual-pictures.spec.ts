@@ -116,6 +116,6 @@ test('the overview shows a dead node among six @long', async ({ page, admin, clu
   await cluster.kill(5);
   await admin.put('common-files/Office/Minutes.pdf', randomBytes(900_000));
   await expect(page.getByRole('article', { name: 'Node n6, offline' })).toBeVisible();
-  await expect(page.getByText('to repair').first()).toBeVisible();
+  await expect(page.getByRole('list', { name: 'Warnings' })).toContainText('for repair');
   await photograph(page, 'cluster');
 });

@@ -54,10 +54,11 @@ async function collectFaults(context: BrowserContext, faults: string[]) {
 /** Opens `path` and signs in through the form. */
 export async function signIn(page: Page, who: { login: string; password: string }, path = '/') {
   await page.goto(path);
-  const password = page.getByLabel('Password', { exact: true });
-  await page.getByLabel('Username').fill(who.login);
+  // The labels follow the browser's language.
+  const password = page.locator('input[autocomplete=current-password]');
+  await page.locator('input[autocomplete=username]').fill(who.login);
   await password.fill(who.password);
-  await page.getByRole('button', { name: 'Sign in', exact: true }).click();
+  await password.press('Enter');
   await expect(password).toBeHidden();
 }
 
