@@ -36,8 +36,10 @@ impl Level {
     pub const THREE: Self = Self(3);
     /// The level of release 0.3.0.
     pub const FOUR: Self = Self(4);
+    /// The level of release 0.4.0.
+    pub const FIVE: Self = Self(5);
     /// The highest level that this release supports.
-    pub const NEWEST: Self = Self::FOUR;
+    pub const NEWEST: Self = Self::FIVE;
 
     /// Reads a group's level. It is stored as the format of the state, which older releases check.
     ///
