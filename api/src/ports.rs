@@ -9,7 +9,6 @@
 //! acknowledged.
 
 mod backup;
-mod cause;
 mod cluster;
 pub mod drain_estimate;
 pub mod growth;
@@ -22,6 +21,8 @@ pub(crate) mod scanning;
 mod scrub;
 mod status;
 pub mod tolerance;
+mod warning;
+mod warning_kind;
 mod workers;
 
 use std::fmt;
@@ -49,7 +50,6 @@ use crate::ports::peer_requests::{LiveNodes, PeerRequest};
 use crate::ports::protocols::ProtocolMeters;
 use crate::request::read_ids::CommandInFlight;
 pub use backup::{BackupScheduleStatus, BackupStatus, RunningBackupStatus};
-pub use cause::WarningCause;
 pub use cluster::{ActionMode, ClusterAction, NewDatasource, NodeReplacement, PreparedAction};
 pub use node_details::{NodeSetup, ProtocolStatus, TransferStatus};
 pub use proposal::Proposal;
@@ -58,6 +58,8 @@ pub use status::{
     ClusterStatus, DatasourceStatus, DeviceStatus, DiskUsage, GroupStatus, JobStatus, NodeStatus,
     PoolStatus, QuotaStatus, Readiness, StoredClass,
 };
+pub use warning::{Warning, WarningCause};
+pub use warning_kind::{WarningKind, WarningSeverity};
 pub use workers::{ProgressStatus, WorkerStatus};
 
 /// A stream of bytes. An error ends the stream; the bytes before it are correct but incomplete.
@@ -345,9 +347,7 @@ pub trait NodePort: Send + Sync {
     }
 
     /// Groups the warnings of a status by their causes, worst first.
-    fn causes(&self, status: &ClusterStatus) -> Vec<WarningCause> {
-        status.warnings.iter().map(|text| WarningCause::new(&[text.as_str()], None)).collect()
-    }
+    fn causes(&self, status: &ClusterStatus) -> Vec<WarningCause>;
 
     /// Returns the meters in which the API counts its requests for the status.
     fn protocols(&self) -> &ProtocolMeters;

@@ -411,8 +411,9 @@ fn leader_of(status: &Value) -> Option<u64> {
 }
 
 fn divergence(status: &Value) -> Option<&str> {
-    let mut warnings = status["warnings"].as_array()?.iter().filter_map(Value::as_str);
-    warnings.find(|warning| warning.starts_with("THE REPLICAS OF GROUP"))
+    let place =
+        status["warning_kinds"].as_array()?.iter().position(|it| it == "replicas_differ")?;
+    status["warnings"][place].as_str()
 }
 
 fn first_group(status: &Value) -> Option<&Value> {
@@ -463,9 +464,9 @@ mod tests {
 
     #[test]
     fn only_differing_replicas_fail_a_row() {
-        let differing = "THE REPLICAS OF GROUP 2 DIFFER at entry 128: nodes 1, 2 against 3";
-        assert_eq!(divergence(&json!({"warnings": ["n3 is silent", differing]})), Some(differing));
-        assert_eq!(divergence(&json!({"warnings": ["n3 is silent"]})), None);
+        let status = |kind| json!({"warnings": ["a", "b"], "warning_kinds": ["node_silent", kind]});
+        assert_eq!(divergence(&status("replicas_differ")), Some("b"));
+        assert_eq!(divergence(&status("no_leader")), None);
     }
 
     #[test]

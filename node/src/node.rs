@@ -60,7 +60,7 @@ use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeCredentials, NodeTls, PeerName, authority_file};
 pub use errors::{NodeStartError, RunError};
 use metadata::options_with_key;
-pub(crate) use next_start::{CANNOT_RESTART, LOG_GONE};
+pub(crate) use next_start::CANNOT_RESTART;
 pub(crate) use port::DEVICES_FAILED;
 use port::ReadinessTracker;
 use starting::StartingNode;

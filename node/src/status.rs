@@ -19,7 +19,7 @@ mod scrub;
 mod stop_check;
 pub(crate) mod verdict;
 pub(crate) mod voters;
-pub(crate) mod waiting;
+mod waiting;
 mod webhooks;
 pub(crate) mod workers;
 pub(crate) mod working_voters;
@@ -30,7 +30,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_api::growth::StorageGrowth;
-use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus};
+use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus, Warning};
 use skep_api::service::bucket_findings;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
@@ -38,7 +38,6 @@ use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, ClusterId, GroupId, NodeId};
 use skep_placement::profile::Profile;
 use skep_raft::consensus::VoterTargets;
-use skep_raft::errors::REMOVED;
 use skep_raft::handle::Metadata;
 use skep_raft::wire::raft::v1::metadata_client::MetadataClient;
 use skep_raft::wire::raft::v1::{Envelope, GroupStatusRequest, ReplicaStatus};
@@ -54,9 +53,6 @@ use rows::{
     awaiting_collection, clock_warning, counted_row, datasource_row, device_row, group_row,
     is_below_profile, job_row, node_row, pool_row,
 };
-
-/// The warning of a node that the others refuse. The rest of its status is out of date.
-pub(crate) const NODE_REMOVED: &str = "this node was removed from the cluster; shut it down";
 
 /// The timeout for a response from a node or group.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -88,6 +84,8 @@ pub struct StatusSource {
     pub details: DetailsSource,
     /// The progress in counting permanently deleted files.
     pub deleted: DeletedScans,
+    /// True if the cluster encrypts what it stores.
+    pub is_encrypted: bool,
 }
 
 /// The counters of a datasource's group.
@@ -117,13 +115,6 @@ fn has_same_parts(current: &SystemView, local: &SystemView) -> bool {
     parts(current) == parts(local)
 }
 
-/// Warns first of all if the read of the system group has failed because this node was removed.
-fn warn_if_removed(status: &mut ClusterStatus, error: Option<impl ToString>) {
-    if error.is_some_and(|error| error.to_string().contains(REMOVED)) {
-        status.warnings.insert(0, NODE_REMOVED.to_owned());
-    }
-}
-
 impl StatusSource {
     fn now_seconds(&self) -> u64 {
         let micros = self.metadata.cluster_time();
@@ -132,6 +123,15 @@ impl StatusSource {
 
     /// Collects the current status of the cluster.
     pub async fn gather(&self) -> ClusterStatus {
+        let mut status = self.findings().await;
+        if self.metadata.is_removed() {
+            status.warnings.insert(0, Warning::node_removed());
+        }
+        let warning_kinds = status.warnings.iter().map(|warning| warning.kind).collect();
+        ClusterStatus { warning_kinds, encrypted: self.is_encrypted, ..status }
+    }
+
+    async fn findings(&self) -> ClusterStatus {
         let system = self.metadata.system_stale();
         let is_mapped = system.index().is_ok_and(|index| index <= self.maps.current().index)
             || self.maps.refresh(&self.metadata).is_ok();
@@ -149,9 +149,7 @@ impl StatusSource {
         let current = voters::current_replicas(&system.groups().unwrap_or_default(), &replicas);
         let mut status =
             self.local_status(&map, &system, &replicas, &current).unwrap_or_else(|error| {
-                let warnings = vec![format!(
-                    "this node's replica of the system group cannot be read: {error}"
-                )];
+                let warnings = vec![Warning::system_unreadable(error)];
                 ClusterStatus { warnings, ..ClusterStatus::default() }
             });
         quotas.add_to(&mut status);
@@ -200,17 +198,15 @@ impl StatusSource {
         status.settled &= status.full_redundancy;
         parts::advise(&mut status, &system);
         margin::add_to(&mut status, &current);
-        warn_if_removed(&mut status, current_system.err());
         status
     }
 
     /// Explains a datasource that does not answer. A faulty node cannot tell if it has a quorum.
-    fn silence_warning(&self, datasource: &str, replicas: &[ReplicaStatus]) -> String {
-        let why = match voters::fault_of(self.node.0, replicas) {
-            Some(_) => "does not answer through this node, which is faulty: ask another node",
-            None => "has no quorum now: it cannot be read or written",
-        };
-        format!("datasource {datasource} {why}")
+    fn silence_warning(&self, datasource: &str, replicas: &[ReplicaStatus]) -> Warning {
+        match voters::fault_of(self.node.0, replicas) {
+            Some(_) => Warning::asked_node_faulty(datasource),
+            None => Warning::no_quorum(datasource),
+        }
     }
 
     fn local_status(
@@ -231,7 +227,7 @@ impl StatusSource {
         {
             let is_alive = node.id == self.node.0 || alive.get(&NodeId(node.id)) == Some(&true);
             if !is_alive {
-                status.warnings.push(format!("node {} ({}) does not answer", node.id, node.name));
+                status.warnings.push(Warning::node_silent(node.id, &node.name));
             }
             let silence = self.health.silent_for(NodeId(node.id)).filter(|_silence| !is_alive);
             let row = NodeStatus {
@@ -263,14 +259,8 @@ impl StatusSource {
             .iter()
             .map(|(id, pool)| pool_row(id.0, pool.profile, pool.automatic, pool.count, pool))
             .collect();
-        for pool in &status.pools {
-            if pool.code.ends_with("+0") {
-                status.warnings.push(format!(
-                    "pool {} keeps one copy: files are lost if a device fails",
-                    pool.id
-                ));
-            }
-        }
+        let unprotected = status.pools.iter().filter(|pool| pool.code.ends_with("+0"));
+        status.warnings.extend(unprotected.map(|pool| Warning::one_copy(pool.id)));
         let open = vec![meta::JobState::Queued, meta::JobState::Running];
         let filter = skep_metadata::system_view::JobFilter {
             states: open,
@@ -399,12 +389,7 @@ impl StatusSource {
 /// Adds the warnings about the repair queues. Unreadable chunks come before all other warnings.
 fn warn_about_chunks(status: &mut ClusterStatus, silent_chunks: u64) {
     if status.unreadable_chunks > 0 {
-        let warning = format!(
-            "unreadable chunks, which have too few shards: {}; `skep unreadable` lists their \
-             files",
-            status.unreadable_chunks
-        );
-        status.warnings.insert(0, warning);
+        status.warnings.insert(0, Warning::chunks_unreadable(status.unreadable_chunks));
     }
     if status.repair_queue > 0 {
         let chunks = if status.repair_queue == 1 {
@@ -412,28 +397,21 @@ fn warn_about_chunks(status: &mut ClusterStatus, silent_chunks: u64) {
         } else {
             &format!("{} chunks wait", status.repair_queue)
         };
-        status.warnings.push(format!("{chunks} for repair or a move"));
+        status.warnings.push(Warning::repair_queued(chunks));
     }
     // The count lags behind the removal or the return of a device.
     let is_silent = |state: &str| matches!(state, "silent" | "failed");
     if silent_chunks > 0 && status.devices.iter().any(|device| is_silent(&device.state)) {
-        status.warnings.push(format!(
-            "{silent_chunks} chunks have shards on devices that do not answer: if the \
-             devices are permanently gone, run `skep node remove` or `skep device remove` to \
-             rebuild the shards"
-        ));
+        status.warnings.push(Warning::shards_silent(silent_chunks));
     }
 }
 
 fn warn_about_group(status: &mut ClusterStatus, row: &GroupStatus) {
     if row.leader.is_none() {
-        status.warnings.push(format!("group {} ({}) has no known leader", row.id, row.name));
+        status.warnings.push(Warning::no_leader(row.id, &row.name));
     }
     if row.voters.len() == 2 {
-        status.warnings.push(format!(
-            "group {} ({}) has two voters: safe, but not available with one of them down",
-            row.id, row.name
-        ));
+        status.warnings.push(Warning::two_voters(row.id, &row.name));
     }
 }
 

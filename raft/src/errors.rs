@@ -134,6 +134,27 @@ pub enum QueryError {
 /// The end of the error text with which the calls of a removed node are refused.
 pub const REMOVED: &str = "was removed from the cluster";
 
+/// The side of a refused call that was removed from the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RemovedNode {
+    /// The called node refuses the caller's certificate.
+    Caller,
+    /// The called node has learned of its own removal, and serves nothing.
+    Called,
+}
+
+impl RemovedNode {
+    /// Decodes a refusal. Release 0.3.0 marks it only by its code and by [`REMOVED`].
+    #[must_use]
+    pub fn of(status: &tonic::Status) -> Option<Self> {
+        match (status.code(), status.message().rsplit_once(REMOVED)?) {
+            (tonic::Code::PermissionDenied, (_, "")) => Some(Self::Caller),
+            (tonic::Code::Unavailable, _) => Some(Self::Called),
+            _ => None,
+        }
+    }
+}
+
 /// The error text with which the calls of a superseded process are refused.
 pub(crate) const SUPERSEDED: &str = "the caller is an older process of its node";
 

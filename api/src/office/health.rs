@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{discovery, limits};
 use crate::app::App;
+use crate::ports::Warning;
 
 /// Checks the office editor regularly while editing is on, so that the status warns before people
 /// notice. It ends when `stop` is cancelled.
@@ -46,6 +47,6 @@ pub(super) fn refusal(app: &App) -> Option<String> {
 
 /// Replaces this node's warnings about the editor.
 pub(super) fn report(app: &App, fault: Option<&String>) {
-    let fault = fault.map(|fault| format!("documents cannot be opened in the editor: {fault}"));
-    app.service().node().outages().set_editor(fault.into_iter().chain(refusal(app)).collect());
+    let warnings = [fault.map(Warning::editor_failing), refusal(app).map(Warning::editor_refused)];
+    app.service().node().outages().set_editor(warnings.into_iter().flatten().collect());
 }

@@ -15,6 +15,7 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::ConnectorRecord;
 use tokio::time::{Instant, timeout};
 
+use super::Warning;
 use crate::{limits, metrics};
 
 /// The reason why an exchange has no result.
@@ -93,7 +94,7 @@ struct KnownOutages {
     mail: Option<String>,
     scanner: Option<String>,
     connectors: BTreeMap<String, SignInOutage>,
-    editor: Vec<String>,
+    editor: Vec<Warning>,
 }
 
 #[derive(Debug)]
@@ -112,7 +113,7 @@ impl OutsideOutages {
     }
 
     /// Replaces the warnings about the office editor.
-    pub(crate) fn set_editor(&self, warnings: Vec<String>) {
+    pub(crate) fn set_editor(&self, warnings: Vec<Warning>) {
         self.known().editor = warnings;
     }
 
@@ -146,7 +147,7 @@ impl OutsideOutages {
 
     /// Returns the warnings for the status.
     #[must_use]
-    pub fn warnings(&self, view: &SystemView) -> Vec<String> {
+    pub fn warnings(&self, view: &SystemView) -> Vec<Warning> {
         let records = view.connectors().unwrap_or_default();
         let mut known = self.known();
         known.connectors.retain(|_, it| it.seen_at.elapsed() < limits::SIGN_IN_OUTAGE_SHOWN);
@@ -154,14 +155,10 @@ impl OutsideOutages {
             let outage = known.connectors.get(&record.name)?;
             let is_current = outage.changed_at == record.changed_at
                 && outage.synced_at.is_none_or(|stamp| stamp == record.synced_at);
-            is_current.then(|| {
-                format!("a sign-in through the connector {} failed: {}", record.name, outage.error)
-            })
+            is_current.then(|| Warning::sign_in_failed(&record.name, &outage.error))
         });
-        let mail = known.mail.iter().map(|error| format!("mail is waiting to be sent: {error}"));
-        let scanner = known.scanner.iter().map(|error| {
-            format!("unscanned files cannot be read, because the virus scanner fails at {error}")
-        });
+        let mail = known.mail.iter().map(Warning::mail_waiting);
+        let scanner = known.scanner.iter().map(Warning::scanner_failing);
         mail.chain(scanner).chain(connectors).chain(known.editor.iter().cloned()).collect()
     }
 

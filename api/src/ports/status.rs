@@ -4,8 +4,8 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{
-    BackupStatus, NodeSetup, ProgressStatus, ProtocolStatus, ScrubStatus, TransferStatus,
-    WorkerStatus,
+    BackupStatus, NodeSetup, ProgressStatus, ProtocolStatus, ScrubStatus, TransferStatus, Warning,
+    WarningKind, WorkerStatus,
 };
 use crate::ports::growth::StorageGrowth;
 use crate::ports::tolerance::FailureMargin;
@@ -26,6 +26,8 @@ pub struct ClusterStatus {
     pub cluster: String,
     /// The id of the node that produced this status.
     pub answered_by: u64,
+    /// True if the cluster encrypts what it stores.
+    pub encrypted: bool,
     /// All nodes that were not removed.
     pub nodes: Vec<NodeStatus>,
     /// The names of the twenty newest nodes that were removed and not forgotten.
@@ -85,7 +87,11 @@ pub struct ClusterStatus {
     /// Unfinished jobs.
     pub jobs: Vec<JobStatus>,
     /// Warnings for the operator, for example about unprotected or missing data.
-    pub warnings: Vec<String>,
+    #[schema(value_type = Vec<String>)]
+    pub warnings: Vec<Warning>,
+    /// The stable name of each warning's kind, in the same order, for example `node_silent`.
+    #[schema(value_type = Vec<String>)]
+    pub warning_kinds: Vec<WarningKind>,
     /// Commands that would free space. Unlike warnings, they need no action.
     pub advice: Vec<String>,
 }

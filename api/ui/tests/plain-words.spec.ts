@@ -30,7 +30,8 @@ test('cells are explained, and shares name their items @long', async ({ page, ad
 test('the console names personal files and pools plainly @long', async ({ page, admin }) => {
   const overview = (await admin.call('GET', '/a/skep/cluster')) as Schema<'ClusterOverview'>;
   const [{ pool, name }] = overview.status.datasources;
-  const causes = [{ warnings: [`pool ${pool} keeps one copy: files are lost if a device fails`] }];
+  const causes = [{ kind: 'one_copy', warnings: ['reworded'] }];
+  overview.status.pools.find(({ id }) => id === pool)!.code = '1+0';
   await page.route('**/a/skep/cluster', (route) =>
     route.fulfill({ json: { ...overview, causes } }),
   );

@@ -10,14 +10,6 @@ use super::wire::{
 };
 use super::{AdminCall, AdminParts, status};
 
-/// The status with the fields that its released type cannot take.
-#[derive(serde::Serialize)]
-struct ExtendedStatus<T> {
-    #[serde(flatten)]
-    released: T,
-    encrypted: bool,
-}
-
 impl AdminParts {
     pub(super) async fn greet(&self, request: GreetRequest) -> Result<GreetReply, Status> {
         let (node, map) = (NodeId(request.node), self.maps.current());
@@ -25,8 +17,7 @@ impl AdminParts {
     }
 
     pub(super) async fn status(&self, _request: StatusRequest) -> Result<StatusReply, Status> {
-        let encrypted = self.actions.disks.key.is_some();
-        let found = ExtendedStatus { released: self.port.status().await, encrypted };
+        let found = self.port.status().await;
         let json =
             serde_json::to_string(&found).map_err(|error| Status::internal(error.to_string()))?;
         Ok(StatusReply { json })

@@ -7,9 +7,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use skep_api::ports::Warning;
 use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_placement::ids::GroupId;
-use skep_raft::errors::REMOVED;
 use skep_raft::handle::Metadata;
 use skep_raft::recovery::{Choice, RecoverError, SurveyPosition};
 use tokio::time::{Instant, sleep};
@@ -19,10 +19,7 @@ use super::AdminService;
 use super::wire::{RecoverGroupReply, RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
 use crate::chunk_io::{TailCheck, TailReport};
 use crate::rpc_server::PeerIdentity;
-use crate::status::NODE_REMOVED;
 
-/// The time limit of the read that a removed node refuses at once.
-const REMOVAL_WAIT_MAX: Duration = Duration::from_millis(100);
 /// How long `check_tail` waits for this node to open its devices.
 const START_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The polling interval of that wait.
@@ -39,7 +36,7 @@ pub(super) async fn survey_group(
     admit(&request, "survey_group")?;
     let group = group_of(metadata, &request.get_ref().group)?;
     let survey = metadata.survey(group).await;
-    let refusal = refusal_as_removed(metadata).await.or_else(|| survey.refusal());
+    let refusal = refusal_as_removed(metadata).or_else(|| survey.refusal());
     let losses = survey.losses();
     let mut found =
         serde_json::to_value(&survey).map_err(|error| Status::internal(error.to_string()))?;
@@ -54,9 +51,8 @@ pub(super) async fn survey_group(
 
 /// Refuses a node that a peer has called removed. It serves nothing until it restarts, so it could
 /// not use a recovered group anyway.
-async fn refusal_as_removed(metadata: &Metadata) -> Option<String> {
-    let error = metadata.system(Instant::now() + REMOVAL_WAIT_MAX).await.err()?;
-    error.to_string().contains(REMOVED).then(|| NODE_REMOVED.to_owned())
+fn refusal_as_removed(metadata: &Metadata) -> Option<String> {
+    metadata.is_removed().then(|| Warning::node_removed().text)
 }
 
 /// Restarts a group from one replica.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::future::join_all;
 use skep_placement::ids::NodeId;
+use skep_raft::errors::RemovedNode;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
@@ -102,7 +103,11 @@ impl Admin {
         let mut calls = self.calls.clone();
         match tokio::time::timeout(patience, call(&mut calls)).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
-            Ok(Err(status)) => Err(self.error(&status)),
+            Ok(Err(status)) => {
+                let mut error = self.error(&status);
+                error.is_removal = RemovedNode::of(&status).is_some();
+                Err(error)
+            }
             Err(_elapsed) => Err(CliError::unreachable(format!(
                 "the node at {} did not answer within {patience:?}",
                 self.address

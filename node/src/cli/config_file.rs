@@ -53,5 +53,5 @@ pub(super) fn run(arguments: &ConfigArguments) -> Result<(), CliError> {
 
 /// Prints the warnings about the file systems of the configured folders.
 pub(super) fn note_file_systems(config: &Config) {
-    configured_warnings(config).iter().for_each(|warning| output::note(warning));
+    configured_warnings(config).iter().for_each(|warning| output::note(&warning.text));
 }

@@ -25,22 +25,24 @@ pub(super) struct CliError {
     exit_code: u8,
     /// True if the node responded with "not found".
     is_not_found: bool,
+    /// True if the configured or the contacted node was removed from the cluster.
+    pub(super) is_removal: bool,
 }
 
 impl CliError {
     /// Creates the error for an operation that failed.
     pub(super) fn failed(message: impl Into<String>) -> Self {
-        Self { message: message.into(), exit_code: FAILED, is_not_found: false }
+        Self { message: message.into(), exit_code: FAILED, is_not_found: false, is_removal: false }
     }
 
     /// Creates the error for invalid usage or configuration.
     pub(super) fn usage(message: impl Into<String>) -> Self {
-        Self { message: message.into(), exit_code: USAGE, is_not_found: false }
+        Self { exit_code: USAGE, ..Self::failed(message) }
     }
 
     /// Creates the error for a node that could not be reached.
     pub(super) fn unreachable(message: impl Into<String>) -> Self {
-        Self { message: message.into(), exit_code: UNREACHABLE, is_not_found: false }
+        Self { exit_code: UNREACHABLE, ..Self::failed(message) }
     }
 
     /// Creates the error for a "not found" response.

@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde_json::{Value, json};
-use skep_raft::errors::REMOVED;
 use tonic::{Code, Response};
 
 use super::client::{Admin, TargetNode};
@@ -54,7 +53,7 @@ pub(super) fn run(arguments: &OkToStopArguments) -> Result<(), CliError> {
         loop {
             let mut found = check(&admin, &node).await;
             // A removed node is refused every call, so waiting is useless. Nothing depends on it.
-            if found.as_ref().is_err_and(|error| error.to_string().contains(REMOVED)) {
+            if found.as_ref().is_err_and(|error| error.is_removal) {
                 let is_own = arguments.target.is_only_about(&node)?;
                 return if is_own { Ok(Vec::new()) } else { found };
             }

@@ -5,14 +5,13 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use indicatif::HumanDuration;
 use serde::Deserialize;
-use skep_api::ports::{ProgressStatus, WorkerStatus};
+use skep_api::ports::{ProgressStatus, Warning, WarningKind, WorkerStatus};
 use skep_raft::errors::REMOVED;
 
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::StatusRequest;
-use crate::status::waiting::WAITS_FOR_ROOM;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between progress lines if the output cannot show a progress bar.
@@ -43,6 +42,8 @@ pub(super) struct BackgroundWork {
     full_redundancy: bool,
     settled: bool,
     warnings: Vec<String>,
+    #[serde(default)]
+    warning_kinds: Vec<WarningKind>,
 }
 
 impl BackgroundWork {
@@ -58,8 +59,8 @@ impl BackgroundWork {
             _ if self.settled => {
                 "all data is in its place, with the full redundancy of its profile".to_owned()
             }
-            (Some(progress), _) if self.warnings.iter().any(|it| it == WAITS_FOR_ROOM) => {
-                format!("{}; {WAITS_FOR_ROOM}", describe(progress))
+            (Some(progress), _) if self.warning_kinds.contains(&WarningKind::RepairLacksRoom) => {
+                format!("{}; {}", describe(progress), Warning::repair_lacks_room())
             }
             (Some(progress), true) => format!("{}; redundancy is full", describe(progress)),
             (Some(progress), false) if self.unreadable_chunks > 0 => {
@@ -94,7 +95,7 @@ pub(super) async fn follow(admin: &Admin) -> Result<(), CliError> {
             // If this node itself was being removed, the cluster refuses its certificate once the
             // removal is complete. This command authenticates with that certificate, so it cannot
             // continue.
-            Err(error) if error.to_string().contains(REMOVED) => {
+            Err(error) if error.is_removal => {
                 break Ok(format!("this node {REMOVED} and can be shut down"));
             }
             Err(error) => break Err(error),

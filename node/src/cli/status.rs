@@ -73,7 +73,7 @@ pub(super) fn run_check(arguments: &StatusArguments) -> Result<ExitCode, CliErro
     } else {
         for (level, faults) in [("CRITICAL", critical), ("WARNING", warnings)] {
             for fault in faults {
-                output::line(format!("{level}: {}", fault.replace(char::is_control, "?")));
+                output::line(format!("{level}: {}", fault.text.replace(char::is_control, "?")));
             }
         }
     }

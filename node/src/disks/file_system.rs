@@ -3,6 +3,8 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use skep_api::ports::Warning;
+
 use super::mount_table::Mount;
 use crate::config::Config;
 
@@ -25,7 +27,7 @@ enum FolderUse {
 }
 
 /// Returns the warnings about the folders of a configuration.
-pub(crate) fn configured_warnings(config: &Config) -> Vec<String> {
+pub(crate) fn configured_warnings(config: &Config) -> Vec<Warning> {
     warnings(&config.node.data_dir, config.devices.iter().map(|device| device.path.as_path()))
 }
 
@@ -33,24 +35,19 @@ pub(crate) fn configured_warnings(config: &Config) -> Vec<String> {
 pub(super) fn warnings<'a>(
     data_folder: &'a Path,
     devices: impl Iterator<Item = &'a Path>,
-) -> Vec<String> {
+) -> Vec<Warning> {
     std::iter::once((data_folder, FolderUse::Data))
         .chain(devices.map(|device| (device, FolderUse::Device)))
         .filter_map(|(folder, purpose)| warning(folder, purpose, type_of(folder)?))
         .collect()
 }
 
-fn warning(folder: &Path, purpose: FolderUse, file_system: u32) -> Option<String> {
+fn warning(folder: &Path, purpose: FolderUse, file_system: u32) -> Option<Warning> {
     let folder = folder.display();
     let unsupported =
         |name: &str| format!("on {name}, which is not supported: a crash can lose synced writes");
     let fault = match file_system {
-        ZFS if purpose == FolderUse::Data => {
-            return Some(format!(
-                "{folder} is on ZFS, where Skep cannot reserve space for a full disk: give it a \
-                 dataset of its own with a `refreservation`"
-            ));
-        }
+        ZFS if purpose == FolderUse::Data => return Some(Warning::data_folder_on_zfs(folder)),
         TMPFS | RAMFS => "in memory (tmpfs or ramfs): a reboot erases it".to_owned(),
         FUSE => unsupported("FUSE"),
         NFS => unsupported("NFS"),
@@ -61,7 +58,7 @@ fn warning(folder: &Path, purpose: FolderUse, file_system: u32) -> Option<String
         FolderUse::Data => "stop the node, move the folder there, and set `node.data_dir`",
         FolderUse::Device => "`skep device replace ID --path FOLDER` moves a device there",
     };
-    Some(format!("{folder} is {fault}. Use a local disk with ext4, XFS or btrfs; {step}"))
+    Some(Warning::unsafe_file_system(folder, fault, step))
 }
 
 /// Returns true if two folders, which need not exist yet, are on one file system.
@@ -91,7 +88,7 @@ mod tests {
         let folder = Path::new("/d");
         for (purpose, step) in [(FolderUse::Data, "data_dir"), (FolderUse::Device, "replace")] {
             for (number, name) in [(FUSE, "FUSE"), (NFS, "NFS"), (CIFS, "SMB"), (TMPFS, "tmpfs")] {
-                let text = warning(folder, purpose, number).unwrap();
+                let text = warning(folder, purpose, number).unwrap().text;
                 assert!(text.contains(name) && text.contains(step), "{text}");
             }
             assert_eq!(warning(folder, purpose, BTRFS), None);

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use skep_api::ports::ClusterStatus;
+use skep_api::ports::{ClusterStatus, Warning};
 use skep_placement::ids::NodeId;
 
 use super::{Disks, file_system};
@@ -14,21 +14,19 @@ use super::{Disks, file_system};
 pub(crate) struct FolderReport {
     /// The current path of each device. Its record has the path at which it was added.
     paths: BTreeMap<u64, String>,
-    warnings: Vec<String>,
+    pub(crate) warnings: Vec<Warning>,
     pub(crate) advice: Vec<String>,
 }
 
 impl FolderReport {
-    /// Adds the report to a status that already lists the devices.
+    /// Adds the paths and the advice to a status that already lists the devices.
     pub(crate) fn add_to(mut self, status: &mut ClusterStatus, node: NodeId) {
         for row in &mut status.devices {
             if let Some(path) = self.paths.remove(&row.id) {
                 row.label = path;
             }
         }
-        let signed = |text: String| format!("node {node} reports: {text}");
-        status.warnings.extend(self.warnings.into_iter().map(signed));
-        status.advice.extend(self.advice.into_iter().map(signed));
+        status.advice.extend(self.advice.iter().map(|text| format!("node {node} reports: {text}")));
     }
 }
 

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use skep_api::ports::Warning;
 use skep_raft::handle::Metadata;
 use skep_raft::log::LogPresence;
 use skep_raft::wire::raft::v1::ReplicaStatus;
@@ -26,9 +27,6 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The words that precede each fault in the status and in `ok-to-stop`.
 pub(crate) const CANNOT_RESTART: &str = "could not start again";
-/// The fault of a node that stays up without its log.
-pub(crate) const LOG_GONE: &str = "the Raft log is gone, and only this process has the latest \
-    writes: it refuses new ones; keep it running, and run `skep backup run TARGET`";
 
 /// Starts the watch. The channel has the reasons why the node could not start again.
 pub(super) fn spawn(
@@ -36,7 +34,7 @@ pub(super) fn spawn(
     metadata: &Metadata,
     readiness: &ReadinessTracker,
     tasks: &Tasks,
-) -> watch::Receiver<Vec<String>> {
+) -> watch::Receiver<Vec<Warning>> {
     let (faults, published) = watch::channel(Vec::new());
     let watcher = StartWatcher {
         config: base.config.clone(),
@@ -59,7 +57,7 @@ struct StartWatcher {
     is_encrypted: bool,
     metadata: Metadata,
     readiness: ReadinessTracker,
-    faults: watch::Sender<Vec<String>>,
+    faults: watch::Sender<Vec<Warning>>,
 }
 
 impl StartWatcher {
@@ -81,7 +79,7 @@ impl StartWatcher {
             was_gone = is_gone;
             self.metadata.set_log_gone(is_gone);
             self.readiness.log_gone(is_gone);
-            let faults = if is_gone { vec![LOG_GONE.to_owned()] } else { self.read_files().await };
+            let faults = if is_gone { vec![Warning::log_gone()] } else { self.read_files().await };
             let former = self.faults.send_replace(faults.clone());
             for fault in faults.iter().filter(|fault| !former.contains(fault)) {
                 tracing::warn!("this node {CANNOT_RESTART}: {fault}");
@@ -90,12 +88,13 @@ impl StartWatcher {
         }
     }
 
-    async fn read_files(&self) -> Vec<String> {
+    async fn read_files(&self) -> Vec<Warning> {
         let config = self.config.clone();
         let master = self.master.clone();
         let sealing = self.is_encrypted.then(|| master.clone());
         let reading = move || file_faults(&config, &master, sealing.as_ref());
-        tokio::task::spawn_blocking(reading).await.unwrap_or_default()
+        let faults = tokio::task::spawn_blocking(reading).await.unwrap_or_default();
+        faults.iter().map(Warning::cannot_restart).collect()
     }
 }
 

@@ -11,7 +11,8 @@ use skep_api::error_code::Failure;
 use skep_api::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::outside::OutsideOutages;
 use skep_api::ports::{
-    ActionMode, ByteStream, ClusterAction, ClusterStatus, NodePort, NodeReplacement, PreparedAction,
+    ActionMode, ByteStream, ClusterAction, ClusterStatus, NodePort, NodeReplacement,
+    PreparedAction, Warning,
 };
 use skep_api::protocols::ProtocolMeters;
 use skep_metadata::system_view::SystemView;
@@ -127,7 +128,7 @@ impl ReadinessTracker {
             reasons.push("this node has lost its log, and does not vote again yet".to_owned());
         }
         if facts.is_log_gone {
-            reasons.push(super::LOG_GONE.to_owned());
+            reasons.push(Warning::log_gone().text);
         }
         if !is_fresh {
             let why =

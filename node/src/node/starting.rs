@@ -235,6 +235,7 @@ impl StartingNode {
     ) -> Port {
         let status = StatusSource {
             deleted: Default::default(),
+            is_encrypted: disks.key.is_some(),
             node: base.identity.node,
             boot: base.identity.boot,
             cluster: base.identity.cluster,

@@ -1,11 +1,10 @@
 //! Reduces the faults of a cluster to their causes, each with its next step.
 //!
-//! Nodes report faults as sentences, so they are recognised by their words. Invariant: a fault is
-//! left out only while one that explains it is listed. An unknown fault is a cause of its own.
+//! Invariant: a fault is left out only while one that explains it is listed. A fault of an unknown
+//! kind is a cause of its own.
 
-use skep_api::ports::{ClusterStatus, WarningCause};
+use skep_api::ports::{ClusterStatus, Warning, WarningCause, WarningKind, WarningSeverity};
 
-use super::NODE_REMOVED;
 use super::verdict::StatusVerdict;
 
 /// The number of similar faults that a cause spells out.
@@ -13,125 +12,49 @@ const NAMED_MAX: usize = 3;
 /// The length beyond which a cause spells out no further fault.
 const NAMED_BYTES_MAX: usize = 120;
 
-const SILENT_NODE: &str = ") does not answer";
-const FAULTY_NODE: &str = "which is faulty";
-const FAILED_DEVICE: &str = " has failed: ";
-const REINDEXING: &str = "is rebuilding its index";
-const DAMAGED_REPLICA: &str = "is damaged, and is rebuilt";
-const NO_QUORUM: &str = "has no quorum now";
-const NO_LEADER: &str = "has no known leader";
-const NO_VOTER: &str = "lacks a working voter";
-const UNREADABLE: &str = "some files are unreadable";
-const NO_ROOM: &str = "to leave room for uploads";
-const NEARLY_FULL: &str = "nearly full";
-const NO_REDUNDANCY: &str = "redundancy is not full";
-
-/// The faults that are told together, and whose sentences do not say what to do.
-const NEXT_STEPS: &[(&str, &str)] = &[
-    (SILENT_NODE, "start the node; if it is gone for good, run `skep node replace NAME`"),
-    (FAILED_DEVICE, "mount the disk again, or run `skep device replace ID`"),
-    (" refuses writes: ", "check the disk and its file system"),
-    (NO_QUORUM, "start the nodes that are down; run `skep recover` only if they are gone"),
-    (NO_LEADER, "wait for the election; if this lasts, read the nodes' logs"),
-    (NO_VOTER, "stop no node until this has passed"),
-    ("than the cluster survives", "bring the failed nodes and disks back, and remove none"),
-    ("all devices are nearly full", "add a disk with `skep device add`"),
-    ("the data folder of node ", "enlarge that disk, or move other files off it"),
-    ("the last backup to ", "mend the cause, and try it with `skep backup run TARGET`"),
-    (NO_REDUNDANCY, "follow the repair with `skep progress`"),
-];
-
-/// The faults that follow from others or repeat them, each with those others.
-const CONSEQUENCES: &[(&str, &[&str])] = &[
-    (
-        NO_VOTER,
-        &[
-            SILENT_NODE,
-            DAMAGED_REPLICA,
-            ") is behind in ",
-            "cannot call",
-            "cannot be called",
-            "its log to sync",
-            "its log too slowly",
-        ],
-    ),
-    (NO_LEADER, &[SILENT_NODE, NO_QUORUM]),
-    ("is unavailable through node", &[NO_QUORUM, FAULTY_NODE]),
-    ("have shards on devices that do not answer", &[SILENT_NODE, FAILED_DEVICE, REINDEXING]),
-    ("unreadable chunks, ", &[UNREADABLE]),
-    ("needs a new HTTPS certificate", &["the HTTPS certificate of node "]),
-    (
-        NO_REDUNDANCY,
-        &[SILENT_NODE, FAILED_DEVICE, REINDEXING, NO_VOTER, NO_QUORUM, UNREADABLE, NO_ROOM],
-    ),
-];
-
-/// One or more faults of the same kind.
-pub(crate) struct FaultCause<'a> {
-    /// The words that the faults have in common.
-    kind: String,
-    faults: Vec<&'a str>,
-    pub(crate) next_step: Option<&'static str>,
-}
-
-impl FaultCause<'_> {
-    /// Names the first faults, and counts the others.
-    pub(crate) fn text(&self) -> String {
-        let fits = |count: &usize| self.faults[..*count].concat().len() <= NAMED_BYTES_MAX;
-        let named = (1..=self.faults.len().min(NAMED_MAX)).rfind(fits).unwrap_or(1);
-        let text = self.faults[..named].join("; ").replace(char::is_control, "?");
-        match self.faults.len() - named {
-            0 => text,
-            more => format!("{text} (and {more} more like it)"),
-        }
+/// Names the first faults of a cause, and counts the others.
+pub(crate) fn summary(WarningCause { warnings, .. }: &WarningCause) -> String {
+    let fits = |count: &usize| warnings[..*count].concat().len() <= NAMED_BYTES_MAX;
+    let named = (1..=warnings.len().min(NAMED_MAX)).rfind(fits).unwrap_or(1);
+    let text = warnings[..named].join("; ").replace(char::is_control, "?");
+    match warnings.len() - named {
+        0 => text,
+        more => format!("{text} (and {more} more like it)"),
     }
 }
 
 /// Returns the causes of a status's faults, followed by the warnings that are no faults.
 pub(crate) fn of_status(status: &ClusterStatus, now_seconds: u64) -> Vec<WarningCause> {
     let verdict = StatusVerdict::of(&serde_json::json!(status), now_seconds);
-    let faults = verdict.faults();
-    let warnings = status.warnings.iter().map(String::as_str);
-    let remarks: Vec<&str> = warnings.filter(|text| !faults.contains(text)).collect();
-    let mut causes = of(&faults);
-    causes.extend(of(&remarks));
-    causes.iter().map(|cause| WarningCause::new(&cause.faults, cause.next_step)).collect()
+    let is_remark = |warning: &&Warning| warning.kind.severity() == WarningSeverity::Remark;
+    let remarks: Vec<&Warning> = status.warnings.iter().filter(is_remark).collect();
+    [of(&verdict.faults()), of(&remarks)].concat()
 }
 
 /// Returns the causes in the order of their first faults, but a shortage of room last.
-pub(crate) fn of<'a>(faults: &[&'a str]) -> Vec<FaultCause<'a>> {
+pub(crate) fn of(faults: &[&Warning]) -> Vec<WarningCause> {
+    use WarningKind::{
+        AllDevicesFull, DeviceNearlyFull, NoQuorum, NodeRemoved, NodeSilent, Unknown,
+    };
+    let is_present = |kind: &WarningKind| faults.iter().any(|fault| fault.kind == *kind);
     // No member answers a removed node, so it cannot judge the cluster.
-    let faults: &[&'a str] = if faults.contains(&NODE_REMOVED) { &[NODE_REMOVED] } else { faults };
-    let is_present = |words: &&str| faults.iter().any(|fault| says(fault, words));
-    let explained: Vec<&str> = CONSEQUENCES
-        .iter()
-        .filter(|(_, causes)| causes.iter().any(is_present))
-        .map(|(words, _)| *words)
-        .collect();
-    let mut causes: Vec<FaultCause<'a>> = Vec::new();
-    for &fault in faults {
-        if explained.iter().any(|words| says(fault, words)) {
+    let is_removed = is_present(&NodeRemoved);
+    let mut causes: Vec<WarningCause> = Vec::new();
+    for &&Warning { kind, ref text } in faults {
+        if kind.causes().iter().any(is_present) || (is_removed && kind != NodeRemoved) {
             continue;
         }
-        let (kind, next_step) = match NEXT_STEPS.iter().find(|(words, _)| says(fault, words)) {
-            // No node can be replaced without a quorum, which has its own advice.
-            Some(&(SILENT_NODE, _)) if is_present(&NO_QUORUM) => (SILENT_NODE.to_owned(), None),
-            Some(&(words, step)) => (words.to_owned(), Some(step)),
-            None if says(fault, FAULTY_NODE) => (FAULTY_NODE.to_owned(), None),
-            None => (fault.replace(char::is_numeric, ""), None),
-        };
-        match causes.iter().position(|cause| cause.kind == kind) {
-            Some(place) => causes[place].faults.push(fault),
-            None => causes.push(FaultCause { kind, faults: vec![fault], next_step }),
+        if let Some(cause) = causes.iter_mut().find(|it| it.kind == kind && kind != Unknown) {
+            cause.warnings.push(text.clone());
+            continue;
         }
+        // No node can be replaced without a quorum, which has its own advice.
+        let step = kind.next_step().filter(|_| kind != NodeSilent || !is_present(&NoQuorum));
+        let next_step = step.map(str::to_owned);
+        causes.push(WarningCause { kind, warnings: vec![text.clone()], next_step });
     }
-    causes.sort_by_key(|cause| cause.kind.contains(NEARLY_FULL));
+    causes.sort_by_key(|cause| matches!(cause.kind, AllDevicesFull | DeviceNearlyFull));
     causes
-}
-
-/// Looks for `words` up to the first colon. The rest may quote a disk or an outside server.
-fn says(fault: &str, words: &str) -> bool {
-    fault.split_inclusive(": ").next().is_some_and(|start| start.contains(words))
 }
 
 #[cfg(test)]
@@ -140,69 +63,53 @@ mod tests {
 
     use super::*;
 
-    fn texts(faults: &[&str]) -> Vec<String> {
-        of(faults).iter().map(FaultCause::text).collect()
+    fn texts(faults: &[&Warning]) -> Vec<String> {
+        of(faults).iter().map(summary).collect()
     }
 
     #[test]
     fn a_consequence_is_listed_only_without_its_cause() {
-        let faults = [
-            "node 3 (n3) does not answer",
-            "group 0 (system) lacks a working voter, or its voters are changing",
-            "group 1 (pydiods1) lacks a working voter, or its voters are changing",
-            "redundancy is not full",
-        ];
-        assert_eq!(texts(&faults), [faults[0]]);
-        assert_eq!(texts(&faults[1..]), [format!("{} (and 1 more like it)", faults[1])]);
-        assert_eq!(texts(&faults[3..]), [faults[3]]);
+        let [system, files] = [0, 1].map(|group| Warning::voter_missing(group, "name"));
+        let (silent, reduced) = (Warning::node_silent(3, "n3"), Warning::redundancy_reduced());
+        let faults = [&silent, &system, &files, &reduced];
+        assert_eq!(texts(&faults), [silent.to_string()]);
+        assert_eq!(texts(&faults[1..]), [format!("{system} (and 1 more like it)")]);
+        assert_eq!(texts(&faults[3..]), [reduced.to_string()]);
+        let removed = Warning::node_removed();
+        assert_eq!(texts(&[&silent, &removed, &reduced]), [removed.to_string()]);
     }
 
     #[test]
     fn a_lost_quorum_comes_before_room_and_rules_out_a_replacement() {
         let faults = [
-            "all devices are nearly full",
-            "node 3 (n3) does not answer",
-            "datasource files has no quorum now",
+            &Warning::all_devices_full(),
+            &Warning::node_silent(3, "n3"),
+            &Warning::no_quorum("files"),
         ];
-        assert_eq!(texts(&faults), [faults[1], faults[2], faults[0]]);
+        assert_eq!(texts(&faults), [1, 2, 0].map(|place| faults[place].to_string()));
         assert_eq!(of(&faults)[0].next_step, None);
     }
 
     #[test]
     fn a_status_has_its_causes_and_then_its_remarks() {
-        let warnings = [
-            "pool 1 keeps one copy: files are lost if a device fails",
-            "node 3 (n3) does not answer",
-            "group 0 (system) lacks a working voter, or its voters are changing",
-            "node 4 (n4) does not answer",
-        ];
+        let [third, fourth] = [3, 4].map(|node| Warning::node_silent(node, "n"));
+        let warnings = vec![Warning::one_copy(1), third, Warning::voter_missing(0, "n"), fourth];
         let mut status = ClusterStatus {
             devices: vec![DeviceStatus { state: "active".into(), ..DeviceStatus::default() }],
-            warnings: warnings.map(str::to_owned).into(),
+            warning_kinds: warnings.iter().map(|warning| warning.kind).collect(),
+            warnings,
             ..ClusterStatus::default()
         };
         status.can_fail.now = Some(0);
-        let silent = WarningCause::new(&[warnings[1], warnings[3]], Some(NEXT_STEPS[0].1));
-        assert_eq!(of_status(&status, 0), [silent, WarningCause::new(&warnings[..1], None)]);
+        let found: Vec<_> =
+            of_status(&status, 0).iter().map(|it| (it.kind, it.warnings.len())).collect();
+        assert_eq!(found, [(WarningKind::NodeSilent, 2), (WarningKind::OneCopy, 1)]);
     }
 
     #[test]
-    fn the_removal_of_this_node_explains_all_faults() {
-        let faults = ["datasource files has no quorum now", NODE_REMOVED, NO_REDUNDANCY];
-        assert_eq!(texts(&faults), [NODE_REMOVED]);
-        assert_eq!(of(&faults)[0].next_step, None);
-    }
-
-    #[test]
-    fn quoted_words_explain_nothing() {
-        let faults = ["node 1 reports: the relay (mail) does not answer", NO_REDUNDANCY];
-        assert_eq!(texts(&faults), faults);
-        assert_eq!(of(&faults)[0].next_step, None);
-    }
-
-    #[test]
-    fn unknown_faults_are_joined_if_only_their_numbers_differ() {
-        let faults = ["fan 1 stands", "a\nflood", "fan 12 stands"];
-        assert_eq!(texts(&faults), ["fan 1 stands; fan 12 stands", "a?flood"]);
+    fn a_fault_without_a_kind_explains_nothing_and_stands_alone() {
+        let old = Warning::join(["node 3 (n3) does not answer", "a\nflood"], []);
+        let faults = [&old[0], &old[1], &Warning::redundancy_reduced()];
+        assert_eq!(texts(&faults), [&old[0].text, "a?flood", &faults[2].text]);
     }
 }

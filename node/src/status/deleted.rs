@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use indicatif::HumanBytes;
-use skep_api::ports::{ClusterStatus, DatasourceStatus};
+use skep_api::ports::{ClusterStatus, DatasourceStatus, Warning};
 use skep_metadata::level::Level;
 use skep_metadata::state::policy;
 use skep_metadata::wire::meta::v1::{self as meta, answer, query};
@@ -154,14 +154,14 @@ fn advise(status: &mut ClusterStatus, level: Level) {
             size(status.deleted_bytes)
         );
         if is_full {
-            status.warnings.push(format!("a device is full, and {advice}"));
+            status.warnings.push(Warning::device_full(format!(", and {advice}")));
         } else {
             status.advice.push(advice);
         }
     } else if is_full {
-        status.warnings.push(format!(
-            "a device is full: add a disk, or delete files permanently and run `skep purge`{when}"
-        ));
+        let advice =
+            format!(": add a disk, or delete files permanently and run `skep purge`{when}");
+        status.warnings.push(Warning::device_full(advice));
     }
     let keep_all = policy::built_in().into_iter().next().unwrap_or_default().name;
     let hoards = |row: &&DatasourceStatus| row.expired_bytes > 0 && row.policy == keep_all;

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use skep_api::ports::outside::OutsideOutages;
-use skep_api::ports::{ClusterStatus, NodeSetup, ProtocolStatus, TransferStatus};
+use skep_api::ports::{
+    ClusterStatus, NodeSetup, ProtocolStatus, TransferStatus, Warning, WarningKind,
+};
 use skep_api::protocols::ProtocolMeters;
 use skep_placement::ids::NodeId;
 use skep_raft::handle::Metadata;
@@ -31,11 +33,11 @@ pub struct DetailsSource {
     pub(crate) protocols: ProtocolMeters,
     pub(crate) outages: OutsideOutages,
     folders: watch::Receiver<FolderReport>,
-    start_faults: watch::Receiver<Vec<String>>,
+    start_faults: watch::Receiver<Vec<Warning>>,
 }
 
 /// The facts of one node, as it sends them to another.
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct NodeDetails {
     setup: Option<NodeSetup>,
     certificate_expires_at: Option<u64>,
@@ -45,10 +47,13 @@ pub(crate) struct NodeDetails {
     folders: FolderReport,
     /// The warnings about outside servers.
     #[serde(default)]
-    outages: Vec<String>,
+    outages: Vec<Warning>,
     /// The reasons why the node could not start again.
     #[serde(default)]
-    start_faults: Vec<String>,
+    start_faults: Vec<Warning>,
+    /// The kinds of the start faults, of the folders' warnings and of the outages, in that order.
+    #[serde(default)]
+    warning_kinds: Vec<WarningKind>,
 }
 
 impl DetailsSource {
@@ -59,7 +64,7 @@ impl DetailsSource {
         tls: Arc<NodeTls>,
         served: Option<Arc<ServedCertificate>>,
         folders: watch::Receiver<FolderReport>,
-        start_faults: watch::Receiver<Vec<String>>,
+        start_faults: watch::Receiver<Vec<Warning>>,
     ) -> Self {
         let https = config.api.tls.as_ref().map(|tls| tls.certificate_file.as_path());
         let setup = NodeSetup {
@@ -103,7 +108,11 @@ impl DetailsSource {
         let mut folders = self.folders.borrow().clone();
         folders.advice.extend(self.devices.as_ref().and_then(unknown::advice));
         let expiry = renewal::ends_at(&self.tls.certificate());
+        let start_faults = self.start_faults.borrow().clone();
+        let outages = self.outages.warnings(&metadata.system_stale());
+        let warnings = start_faults.iter().chain(&folders.warnings).chain(&outages);
         NodeDetails {
+            warning_kinds: warnings.map(|warning| warning.kind).collect(),
             setup: Some(NodeSetup {
                 https_certificate_expires_at: self
                     .served
@@ -117,8 +126,8 @@ impl DetailsSource {
             protocols: self.protocols.report(self.setup.node),
             transfers,
             folders,
-            outages: self.outages.warnings(&metadata.system_stale()),
-            start_faults: self.start_faults.borrow().clone(),
+            outages,
+            start_faults,
         }
     }
 }
@@ -126,15 +135,7 @@ impl DetailsSource {
 impl NodeDetails {
     /// Returns the facts of a node that does not respond or is still starting.
     pub(super) fn silent(node: NodeId) -> Self {
-        Self {
-            setup: None,
-            certificate_expires_at: None,
-            protocols: ProtocolMeters::silent(node.0),
-            transfers: TransferStatus::default(),
-            folders: FolderReport::default(),
-            outages: Vec::new(),
-            start_faults: Vec::new(),
-        }
+        Self { protocols: ProtocolMeters::silent(node.0), ..Self::default() }
     }
 
     /// Returns a sentence for each reason why `node` could not start again.
@@ -148,11 +149,11 @@ impl NodeDetails {
         if let Some(row) = status.nodes.iter_mut().find(|row| row.id == node.0) {
             row.certificate_expires_at = self.certificate_expires_at;
         }
-        status.warnings.extend(self.start_warnings(node));
+        let mut kinds = self.warning_kinds.iter().copied();
+        status.warnings.extend(Warning::join(self.start_warnings(node), &mut kinds));
+        let reported = Warning::join(self.folders.warnings.iter().chain(&self.outages), kinds);
+        status.warnings.extend(reported.into_iter().map(|warning| warning.reported_by(node.0)));
         self.folders.add_to(status, node);
-        status
-            .warnings
-            .extend(self.outages.iter().map(|text| format!("node {} reports: {text}", node.0)));
         status.setups.extend(self.setup);
         status.protocols.extend(self.protocols);
         status.transfers.sources.extend(self.transfers.sources);

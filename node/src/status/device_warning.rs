@@ -4,6 +4,7 @@
 //! upload frees its shards at once. So a device can refuse every large file and never stay full.
 
 use indicatif::HumanBytes;
+use skep_api::ports::Warning;
 
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 
@@ -13,24 +14,22 @@ const ROOM_PERCENT_MIN: u64 = 5;
 const ROOM_BYTES_MIN: u64 = 256 << 20;
 
 /// Returns the warning about a device. That about full ones comes with the size of deleted files.
-pub(super) fn of(usage: &DeviceUsage) -> Option<String> {
+pub(super) fn of(usage: &DeviceUsage) -> Option<Warning> {
     let DeviceUsage { device, reason, .. } = usage;
     if let Some(percent) = usage.opening_percent {
-        return Some(format!(
-            "device {device} is rebuilding its index ({percent} % done), and returns by itself; a \
-             restart of its node begins that again"
-        ));
+        return Some(Warning::device_reindexing(device, percent));
     }
     match usage.condition() {
-        DeviceCondition::Failed => Some(format!("device {device} has failed: {reason}")),
+        DeviceCondition::Failed => Some(Warning::device_failed(device, reason)),
         DeviceCondition::Working if !reason.is_empty() => {
-            Some(format!("device {device} refuses writes: {reason}"))
+            Some(Warning::device_refuses_writes(device, reason))
         }
         DeviceCondition::Working => {
             let room = HumanBytes(usage.room_bytes.filter(|_| is_nearly_full(usage))?);
-            Some(format!(
-                "device {device} is nearly full, and takes only {room} more: add a disk, or delete \
-                 files permanently and run `skep purge`"
+            let step = "add a disk, or delete files permanently and run `skep purge`";
+            Some(Warning::device_nearly_full(
+                device,
+                format!(", and takes only {room} more: {step}"),
             ))
         }
         DeviceCondition::Full | DeviceCondition::Unspecified => None,
@@ -56,7 +55,7 @@ mod tests {
             room_bytes: Some(room_mib << 20),
             ..DeviceUsage::default()
         };
-        assert!(of(&usage(200, 15)).unwrap().contains("only 15.00 MiB"));
+        assert!(of(&usage(200, 15)).unwrap().text.contains("only 15.00 MiB"));
         assert!(of(&usage(100_000, 4_000)).is_some());
         assert_eq!(of(&usage(200, 60)), None);
         assert_eq!(of(&usage(100_000, 6_000)), None);

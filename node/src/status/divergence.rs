@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use skep_api::ports::Warning;
 use skep_placement::ids::GroupId;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 use tokio_util::sync::CancellationToken;
@@ -18,12 +19,12 @@ use crate::workers::scrub;
 const INTERVAL: Duration = Duration::from_secs(60);
 
 /// Returns a warning for each group whose replicas differ.
-pub(super) fn diverged(replicas: &[ReplicaStatus]) -> Vec<String> {
+pub(super) fn diverged(replicas: &[ReplicaStatus]) -> Vec<Warning> {
     differences(replicas).into_iter().map(|(_group, warning)| warning).collect()
 }
 
 /// Compares the running checksums of the changes, and the hashes of the stored rows.
-fn differences(replicas: &[ReplicaStatus]) -> Vec<(GroupId, String)> {
+fn differences(replicas: &[ReplicaStatus]) -> Vec<(GroupId, Warning)> {
     let mut checksums: BTreeMap<_, BTreeMap<Vec<u8>, BTreeSet<u64>>> = BTreeMap::new();
     for replica in replicas {
         let changes = replica
@@ -45,12 +46,7 @@ fn differences(replicas: &[ReplicaStatus]) -> Vec<(GroupId, String)> {
                 nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
             };
             let factions = nodes.values().map(list).collect::<Vec<_>>().join(" against ");
-            let warning = format!(
-                "THE REPLICAS OF GROUP {group} DIFFER at entry {index}: nodes {factions}. A \
-                 minority is rebuilt from the majority. Test the memory of these nodes; if it is \
-                 sound, report this as a bug in skep"
-            );
-            (GroupId(group), warning)
+            (GroupId(group), Warning::replicas_differ(group, index, factions))
         })
         .collect()
 }
@@ -106,12 +102,6 @@ mod tests {
         ];
         let reported = diverged(&one_differs);
         assert_eq!(reported.len(), 1, "one warning per group: {reported:?}");
-        assert!(
-            reported[0].contains("GROUP 7")
-                && reported[0].contains("entry 128")
-                && reported[0].contains("3 against 1, 2"),
-            "{}",
-            reported[0]
-        );
+        assert_eq!(reported[0], Warning::replicas_differ(7, 128, "3 against 1, 2"));
     }
 }

@@ -1,6 +1,6 @@
 //! Warns about certificates that have ended or will end soon.
 
-use skep_api::ports::ClusterStatus;
+use skep_api::ports::{ClusterStatus, Warning};
 
 const DAY_SECONDS: u64 = 86_400;
 /// A certificate that is renewed automatically has been replaced long before this.
@@ -12,17 +12,12 @@ pub(super) fn add_to(status: &mut ClusterStatus, now_seconds: u64) {
         if let Some(end) = ending(setup.https_certificate_expires_at, now_seconds) {
             let (node, file) =
                 (setup.node, setup.https_certificate_file.as_deref().unwrap_or("it"));
-            status
-                .warnings
-                .push(format!("the HTTPS certificate of node {node} {end}: renew {file}"));
+            status.warnings.push(Warning::https_certificate_ends(node, end, file));
         }
     }
     for node in &status.nodes {
         if let Some(end) = ending(node.certificate_expires_at, now_seconds) {
-            status.warnings.push(format!(
-                "the cluster's certificate for node {} {end}: its log says why it was not renewed",
-                node.id
-            ));
+            status.warnings.push(Warning::node_certificate_ends(node.id, end));
         }
     }
 }

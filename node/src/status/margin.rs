@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::ports::{ClusterStatus, DeviceStatus, GroupStatus, PoolStatus};
+use skep_api::ports::{ClusterStatus, DeviceStatus, GroupStatus, PoolStatus, Warning};
 use skep_api::tolerance::{FailureMargin, Tolerance};
 use skep_placement::profile::Profile;
 use skep_raft::wire::raft::v1::ReplicaStatus;
@@ -38,18 +38,10 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
     }
     // Groups with two voters have a warning of their own.
     if healthy < of_shards && status.groups.iter().all(|group| group.voters.len() > 2) {
-        status.warnings.push(format!(
-            "the contents survive the loss of {of_shards} of the {domain}s, but the metadata only \
-             of {healthy}: its groups have too few voters in different {domain}s"
-        ));
+        status.warnings.push(Warning::voters_crowded(domain, of_shards, healthy));
     }
     if domain == "device" && healthy > 0 && status.nodes.len() == 1 {
-        status.warnings.push(
-            "the metadata has no replica on another node: if the disk of the data folder fails, \
-             the node is down until you restore it with `skep backup --offline`, and the last \
-             changes are lost"
-                .to_owned(),
-        );
+        status.warnings.push(Warning::sole_replica());
     }
     status.can_fail = FailureMargin { domain: domain.to_owned(), now, healthy };
     for pool in status.pools.clone() {
@@ -164,7 +156,7 @@ mod tests {
         status.devices.extend([2, 3, 4, 5].map(|id| device(id, 1)));
         add_to(&mut status, &replicas);
         assert_eq!(status.can_fail.now, Some(2));
-        assert!(status.warnings.concat().contains("the disk of the data folder"));
+        assert_eq!(status.warnings, [Warning::sole_replica()]);
     }
 
     #[test]

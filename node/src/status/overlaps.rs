@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
+use skep_api::ports::Warning;
 use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::state::overlap::overlaps;
 use skep_metadata::system_view::SystemView;
@@ -18,7 +19,7 @@ use super::RESPONSE_TIMEOUT;
 const SHOWN_MAX: usize = 20;
 
 /// Returns a warning for each overlap.
-pub(super) async fn warnings(metadata: &Metadata, system: &SystemView) -> Vec<String> {
+pub(super) async fn warnings(metadata: &Metadata, system: &SystemView) -> Vec<Warning> {
     let mut workspaces = system.admin_workspaces().unwrap_or_default();
     let mut by_datasource = BTreeMap::<u64, Vec<&mut meta::WorkspaceRoot>>::new();
     for workspace in &mut workspaces {
@@ -37,15 +38,10 @@ pub(super) async fn warnings(metadata: &Metadata, system: &SystemView) -> Vec<St
         return Vec::new();
     }
     let found = overlaps(&workspaces);
-    let shown = found.iter().take(SHOWN_MAX).map(|overlap| {
-        let (outer, inner) = (&overlap.outer, &overlap.inner);
-        format!(
-            "the workspace {outer} shows all files of the workspace {inner}: anyone with \
-             access to {outer} can open them"
-        )
-    });
+    let shown =
+        found.iter().take(SHOWN_MAX).map(|it| Warning::workspaces_overlap(&it.outer, &it.inner));
     let more = found.len().saturating_sub(SHOWN_MAX);
-    let rest = (more > 0).then(|| format!("{more} more workspaces overlap with others"));
+    let rest = (more > 0).then(|| Warning::overlaps_omitted(more));
     shown.chain(rest).collect()
 }
 

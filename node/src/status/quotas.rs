@@ -3,7 +3,7 @@
 //! Invariant: the list is bounded, and the status warns if it was truncated.
 
 use futures_util::future::join_all;
-use skep_api::ports::{ClusterStatus, QuotaStatus};
+use skep_api::ports::{ClusterStatus, QuotaStatus, Warning};
 use skep_api::service::place::home_name;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
@@ -22,7 +22,7 @@ const USERS_READ: usize = 1_000;
 #[derive(Debug, Default)]
 pub(super) struct Quotas {
     rows: Vec<QuotaStatus>,
-    warnings: Vec<String>,
+    warnings: Vec<Warning>,
 }
 
 impl Quotas {
@@ -46,7 +46,7 @@ impl StatusSource {
             Ok(queries) => queries,
             Err(error) => {
                 return Quotas {
-                    warnings: vec![format!("the quotas cannot be read: {error}")],
+                    warnings: vec![Warning::quotas_unreadable(error)],
                     ..Quotas::default()
                 };
             }
@@ -54,7 +54,7 @@ impl StatusSource {
         let mut warnings = Vec::new();
         if queries.len() > ROWS_MAX {
             queries.truncate(ROWS_MAX);
-            warnings.push(format!("only the first {ROWS_MAX} quotas are shown"));
+            warnings.push(Warning::quotas_omitted(ROWS_MAX));
         }
         let rows: Vec<QuotaStatus> =
             join_all(queries.into_iter().map(|query| self.used(query))).await;
@@ -92,7 +92,7 @@ impl StatusSource {
 }
 
 /// Returns a warning if a quota is exhausted.
-fn exhausted_warning(row: &QuotaStatus) -> Option<String> {
+fn exhausted_warning(row: &QuotaStatus) -> Option<Warning> {
     let is_full = |used: u64, most: u64| most != 0 && used >= most;
     let what = match (
         is_full(row.used_bytes, row.quota_bytes),
@@ -103,7 +103,7 @@ fn exhausted_warning(row: &QuotaStatus) -> Option<String> {
         (false, false) => return None,
     };
     let whose = if row.login.is_empty() { String::new() } else { format!(" of {}", row.login) };
-    Some(format!("the quota of {what} in the workspace {}{whose} is used up", row.workspace))
+    Some(Warning::quota_used_up(what, &row.workspace, whose))
 }
 
 /// Lists the configured quotas. Stops reading users once there are more rows than can be shown.
@@ -206,10 +206,8 @@ mod tests {
         assert_eq!(exhausted_warning(&row), None);
         let row =
             QuotaStatus { login: "alice".to_owned(), used_entries: 3, quota_entries: 3, ..row };
-        assert_eq!(
-            exhausted_warning(&row),
-            Some("the quota of entries in the workspace plans of alice is used up".to_owned())
-        );
+        let text = exhausted_warning(&row).unwrap().text;
+        assert_eq!(text, "the quota of entries in the workspace plans of alice is used up");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use skep_api::ports::{
     DatasourceStatus, DeviceStatus, DiskUsage, GroupStatus, JobStatus, NodeStatus, PoolStatus,
-    StoredClass,
+    StoredClass, Warning,
 };
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
@@ -75,13 +75,9 @@ pub(super) fn node_row(node: meta::NodeRecord, alive: bool) -> NodeStatus {
 }
 
 /// Returns a warning if a node's clock offset keeps it from leading.
-pub(super) fn clock_warning(row: &NodeStatus) -> Option<String> {
+pub(super) fn clock_warning(row: &NodeStatus) -> Option<Warning> {
     let off = row.clock_offset_ms.filter(|off| off.unsigned_abs() > CLOCK_OFF_MS_MAX)?;
-    Some(format!(
-        "the clock of node {} ({}) is {off} ms off the nodes' median: check its time \
-         synchronisation",
-        row.id, row.name
-    ))
+    Some(Warning::clock_off(row.id, &row.name, off))
 }
 
 pub(super) fn device_row(

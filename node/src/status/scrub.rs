@@ -1,6 +1,6 @@
 //! Derives the status of the scrub from the reports of the replicas.
 
-use skep_api::ports::ScrubStatus;
+use skep_api::ports::{ScrubStatus, Warning, WarningKind};
 use skep_metadata::wire::meta::v1::ScrubRecord;
 use skep_placement::ids::GroupId;
 use skep_raft::wire::raft::v1::{ReplicaStatus, StateHash};
@@ -42,23 +42,20 @@ pub(super) fn row(group: u64, replicas: &[ReplicaStatus]) -> ScrubStatus {
 }
 
 /// Returns a warning if a replica is damaged.
-pub(super) fn damage_warning(replica: &ReplicaStatus) -> Option<String> {
+pub(super) fn damage_warning(replica: &ReplicaStatus) -> Option<Warning> {
     let ReplicaStatus { group, node, damage, .. } = replica;
-    (!damage.is_empty()).then(|| {
-        format!(
-            "the replica of group {group} on node {node} is damaged, and is rebuilt as soon as \
-             an intact copy is found: {damage}"
-        )
-    })
+    (!damage.is_empty()).then(|| Warning::replica_damaged(group, node, damage))
 }
 
 /// Returns the warnings that a node has sent with the status of a replica.
-pub(super) fn node_warnings(replica: &ReplicaStatus) -> Vec<String> {
-    replica.warnings.iter().map(|text| format!("node {} reports: {text}", replica.node)).collect()
+pub(super) fn node_warnings(replica: &ReplicaStatus) -> Vec<Warning> {
+    let kinds = replica.warning_kinds.iter().cloned().map(WarningKind::from);
+    let warnings = Warning::join(&replica.warnings, kinds).into_iter();
+    warnings.map(|warning| warning.reported_by(replica.node)).collect()
 }
 
 /// Returns a warning until the scrub has looked for the shards that a device has lost.
-pub(super) fn loss_warning(replicas: &[ReplicaStatus]) -> Option<String> {
+pub(super) fn loss_warning(replicas: &[ReplicaStatus]) -> Option<Warning> {
     let loss_at = replicas.iter().filter_map(|replica| Some(replica.scrub?.loss_at)).max()?;
     let is_pending = |group: u64| {
         let own = replicas.iter().filter(|replica| replica.group == group);
@@ -66,8 +63,5 @@ pub(super) fn loss_warning(replicas: &[ReplicaStatus]) -> Option<String> {
         is_unchecked(loss_at, &newest.and_then(|replica| replica.scrub).unwrap_or_default())
     };
     let mut groups = replicas.iter().map(|replica| replica.group);
-    groups.any(|group| group != GroupId::SYSTEM.0 && is_pending(group)).then(|| {
-        "a device has lost records; until the scrub has found out which, remove no other device"
-            .to_owned()
-    })
+    groups.any(|group| group != GroupId::SYSTEM.0 && is_pending(group)).then(Warning::records_lost)
 }

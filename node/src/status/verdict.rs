@@ -2,58 +2,36 @@
 //! line may ask a node of another release.
 
 use serde_json::Value;
-
-use crate::node::LOG_GONE;
+use skep_api::ports::{Warning, WarningKind, WarningSeverity};
 
 /// These thresholds are those of the critical alerts in `deploy/monitoring/alerts.yml`.
 const CERTIFICATE_SECONDS_MIN: u64 = 3 * 86_400;
 const DATA_FOLDER_ROOM_BYTES_MIN: u64 = 1 << 30;
 const DEVICE_FREE_PERCENT_MIN: u64 = 5;
 
-/// Parts of the warnings that describe a choice, a user's quota or routine work instead of a
-/// fault. Every other warning fails the check, including those of newer releases.
-const NO_FAULTS: [&str; 10] = [
-    "keeps one copy",
-    "has two voters",
-    "has no replica on another node",
-    "the contents survive the loss of",
-    "is on ZFS",
-    "shows all files of the workspace",
-    "more workspaces overlap",
-    "the quota of ",
-    "quotas are shown",
-    "for repair or a move",
-];
-
 /// The faults of a cluster.
 #[derive(Debug)]
 pub(crate) struct StatusVerdict {
-    pub(crate) critical: Vec<String>,
-    pub(crate) warnings: Vec<String>,
+    pub(crate) critical: Vec<Warning>,
+    pub(crate) warnings: Vec<Warning>,
 }
 
 impl StatusVerdict {
     pub(crate) fn of(status: &Value, now_seconds: u64) -> Self {
-        let texts = rows(status, "warnings").iter().filter_map(Value::as_str);
-        let faults = texts.filter(|text| !NO_FAULTS.iter().any(|part| text.contains(*part)));
-        let (mut critical, mut warnings): (Vec<String>, Vec<String>) =
-            faults.map(str::to_owned).partition(|text| text.ends_with(LOG_GONE));
-        critical.extend(critical_faults(status, now_seconds));
-        let full = rows(status, "devices").iter().filter(|device| is_nearly_full(device));
-        for text in full.map(|device| format!("device {} is nearly full", device["id"])) {
-            if !warnings.iter().any(|known| known.starts_with(&text)) {
-                warnings.push(text);
-            }
-        }
-        if status["full_redundancy"] != true {
-            warnings.push("redundancy is not full".to_owned());
-        }
-        Self { critical, warnings }
+        let kinds = rows(status, "warning_kinds").iter();
+        let mut all = Warning::join(
+            rows(status, "warnings").iter().map(|text| text.as_str().unwrap_or_default()),
+            kinds.map(|name| name.as_str().unwrap_or_default().to_owned().into()),
+        );
+        add_measured_faults(&mut all, status, now_seconds);
+        let of =
+            |severity| all.iter().filter(|it| it.kind.severity() == severity).cloned().collect();
+        Self { critical: of(WarningSeverity::Critical), warnings: of(WarningSeverity::Fault) }
     }
 
     /// Returns all faults, worst first.
-    pub(crate) fn faults(&self) -> Vec<&str> {
-        self.critical.iter().chain(&self.warnings).map(String::as_str).collect()
+    pub(crate) fn faults(&self) -> Vec<&Warning> {
+        self.critical.iter().chain(&self.warnings).collect()
     }
 
     pub(crate) fn state(&self) -> (&'static str, u8) {
@@ -65,35 +43,40 @@ impl StatusVerdict {
     }
 }
 
-fn critical_faults(status: &Value, now_seconds: u64) -> Vec<String> {
-    let mut faults = Vec::new();
+/// Adds the faults that the numbers of the status show.
+fn add_measured_faults(faults: &mut Vec<Warning>, status: &Value, now_seconds: u64) {
+    let asked = &status["answered_by"];
     let unavailable = rows(status, "datasources").iter().filter(|row| row["available"] != true);
-    faults.extend(unavailable.map(|row| {
-        format!("datasource {} is unavailable through node {}", row["name"], status["answered_by"])
-    }));
+    faults.extend(unavailable.map(|row| Warning::datasource_unavailable(&row["name"], asked)));
     if status["unreadable_chunks"].as_u64() > Some(0) {
-        faults.push("some files are unreadable; `skep unreadable` lists them".to_owned());
+        faults.push(Warning::files_unreadable());
     } else if status.pointer("/can_fail/now").is_some_and(Value::is_null) {
-        faults.push(format!(
-            "as node {} sees it, more nodes or devices have failed than the cluster survives",
-            status["answered_by"]
-        ));
+        faults.push(Warning::too_many_failures(asked));
     }
     let is_usable = |device: &Value| device["state"] == "active" && !is_nearly_full(device);
     if !rows(status, "devices").iter().any(is_usable) {
-        faults.push("all devices are nearly full or out of service".to_owned());
+        faults.push(Warning::all_devices_full());
     }
     for setup in rows(status, "setups") {
         let is_below = |field: &str, least: u64| setup[field].as_u64().is_some_and(|it| it < least);
         let node = &setup["node"];
         if is_below("https_certificate_expires_at", now_seconds + CERTIFICATE_SECONDS_MIN) {
-            faults.push(format!("node {node} needs a new HTTPS certificate now"));
+            faults.push(Warning::https_certificate_due(node));
         }
         if is_below("data_folder_room_bytes", DATA_FOLDER_ROOM_BYTES_MIN) {
-            faults.push(format!("the data folder of node {node} is nearly full"));
+            faults.push(Warning::data_folder_full(node));
         }
     }
-    faults
+    // A node that warns of nearly full devices names all that still take shards.
+    let are_named = faults.iter().any(|fault| fault.kind == WarningKind::DeviceNearlyFull);
+    for device in rows(status, "devices") {
+        if is_nearly_full(device) && (!are_named || device["state"] == "full") {
+            faults.push(Warning::device_nearly_full(&device["id"], ""));
+        }
+    }
+    if status["full_redundancy"] != true {
+        faults.push(Warning::redundancy_reduced());
+    }
 }
 
 fn is_nearly_full(device: &Value) -> bool {
@@ -111,18 +94,47 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn each_fault_has_its_severity() {
+    fn healthy() -> Value {
         let device = json!({"state": "active", "free_bytes": 500, "total_bytes": 1_000});
-        let healthy = json!({
+        json!({
             "full_redundancy": true, "unreadable_chunks": 0, "can_fail": {"now": 0},
             "datasources": [{"available": true}], "devices": [device, device], "warnings": [],
             "setups": [{"https_certificate_expires_at": null, "data_folder_room_bytes": null}],
-        });
+        })
+    }
+
+    fn state_with(text: &str, kind: &str) -> &'static str {
+        let mut status = healthy();
+        (status["warnings"], status["warning_kinds"]) = (json!([text]), json!([kind]));
+        StatusVerdict::of(&status, 0).state().0
+    }
+
+    #[test]
+    fn each_kind_has_its_severity_whatever_its_words() {
+        let remarks = "data_folder_on_zfs two_voters voters_crowded sole_replica one_copy \
+            repair_queued quota_used_up quotas_omitted workspaces_overlap overlaps_omitted";
+        let critical = "log_gone data_folder_full https_certificate_due datasource_unavailable \
+            all_devices_full files_unreadable too_many_failures";
+        for text in ["reworded".to_owned(), Warning::one_copy(1).text, Warning::log_gone().text] {
+            for (state, expected) in [("ok", remarks), ("critical", critical)] {
+                let names = WarningKind::ALL.iter().map(|kind| kind.name());
+                let found: Vec<_> = names.filter(|name| state_with(&text, name) == state).collect();
+                assert_eq!(found.join(" "), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn quoted_words_and_unknown_kinds_excuse_no_fault() {
+        let failed = Warning::backup_failed("s3://b", "the quota of this bucket is used up");
+        assert_eq!(state_with(&failed.text, failed.kind.name()), "warning");
+        assert_eq!(state_with("a fan stands", "of_a_later_release"), "warning");
+    }
+
+    #[test]
+    fn each_fault_has_its_severity() {
         for (place, value, state) in [
-            ("/warnings", json!(["pool 1 keeps one copy"]), "ok"),
-            ("/warnings", json!(["something new"]), "warning"),
-            ("/warnings", json!([LOG_GONE]), "critical"),
+            ("/warnings", json!([Warning::one_copy("of release 0.3.0")]), "warning"),
             ("/full_redundancy", json!(false), "warning"),
             ("/devices/0/free_bytes", json!(49), "warning"),
             ("/devices", json!([{"state": "full"}, {"state": "failed"}]), "critical"),
@@ -132,7 +144,7 @@ mod tests {
             ("/setups/0/https_certificate_expires_at", json!(86_400), "critical"),
             ("/setups/0/data_folder_room_bytes", json!(1_000), "critical"),
         ] {
-            let mut status = healthy.clone();
+            let mut status = healthy();
             *status.pointer_mut(place).unwrap() = value;
             assert_eq!(StatusVerdict::of(&status, 0).state().0, state, "{status}");
         }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus};
+use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus, Warning};
 use skep_metadata::wire::meta::v1::GroupRecord;
 use skep_placement::ids::GroupId;
 use skep_raft::consensus::VoterTargets;
@@ -49,9 +49,7 @@ pub(super) fn check(
         {
             status.full_redundancy = false;
             let GroupStatus { id, name, .. } = group;
-            status.warnings.extend(group.leader.map(|_leader| {
-                format!("group {id} ({name}) lacks a working voter, or its voters are changing")
-            }));
+            status.warnings.extend(group.leader.map(|_leader| Warning::voter_missing(id, name)));
         }
         let is_active = |voter: &u64| active.iter().any(|node| node.id == *voter);
         status.settled &= status.full_redundancy && group.voters.iter().all(is_active);
@@ -80,12 +78,9 @@ fn name_flawed_nodes(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
     }
     for NodeStatus { id, name, .. } in &status.nodes {
         if let Some(fault) = fault_of(*id, replicas) {
-            status.warnings.push(format!("node {id} ({name}) {fault}"));
+            status.warnings.push(Warning::node_faulty(id, name, fault));
         } else if let Some(groups) = behind.get(id) {
-            status.warnings.push(format!(
-                "node {id} ({name}) is behind in {groups} of its groups; it counts again once it \
-                 has caught up"
-            ));
+            status.warnings.push(Warning::node_behind(id, name, groups));
         }
     }
 }
@@ -189,7 +184,7 @@ mod tests {
             replicas[1].faults = faults;
             check(&mut status, &replicas, &VoterTargets::default());
             assert_eq!(status.full_redundancy, said.is_none());
-            assert!(said.is_none_or(|said| status.warnings[0].starts_with(said)));
+            assert!(said.is_none_or(|said| status.warnings[0].text.starts_with(said)));
         }
     }
 

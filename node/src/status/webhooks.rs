@@ -1,5 +1,6 @@
 //! Warns about webhooks that fail or fall behind.
 
+use skep_api::ports::Warning;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
 
@@ -7,7 +8,7 @@ use skep_placement::ids::RecordId;
 const LAG_MINUTES_MAX: u64 = 10;
 
 /// Returns a warning for each such hook. It has only the id, because an address can hold a token.
-pub(super) fn warnings(system: &SystemView) -> Vec<String> {
+pub(super) fn warnings(system: &SystemView) -> Vec<Warning> {
     let now_micros = system.stamp().unwrap_or(0);
     let hooks = system.webhooks().unwrap_or_default().into_iter();
     hooks
@@ -15,11 +16,11 @@ pub(super) fn warnings(system: &SystemView) -> Vec<String> {
             let id = RecordId::try_from(hook.id.as_ref()).ok()?;
             let progress = hook.progress?;
             if progress.is_failing {
-                return Some(format!("the webhook {id} is failing: {}", progress.last_error));
+                return Some(Warning::webhook_failing(id, progress.last_error));
             }
             let minutes = now_micros.saturating_sub(progress.waiting_since) / 60_000_000;
             (progress.waiting_since != 0 && minutes >= LAG_MINUTES_MAX)
-                .then(|| format!("the webhook {id} is {minutes} minutes behind"))
+                .then(|| Warning::webhook_behind(id, minutes))
         })
         .collect()
 }

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use skep_api::ports::{ClusterStatus, DeviceStatus, ProgressStatus, WorkerStatus};
+use skep_api::ports::{
+    ClusterStatus, DeviceStatus, ProgressStatus, Warning, WarningKind, WorkerStatus,
+};
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::{DeviceId, NodeId};
@@ -16,7 +18,6 @@ use super::rows::LEAVING;
 use super::{DatasourceCounters, RESPONSE_TIMEOUT, StatusSource};
 use crate::admin_rpc::wire::ListWorkersRequest;
 use crate::admin_rpc::wire::admin_client::AdminClient;
-use crate::backup::offsite::status::UNFINISHED_RESTORE;
 use crate::cluster_map::ClusterMap;
 
 /// Returns the status of this node's workers.
@@ -105,13 +106,12 @@ pub(super) fn sum_up(
         && status.devices.iter().all(|device| device.state != LEAVING);
     status.progress = ProgressStatus::of_cluster(&status.workers).filter(|_| !status.settled);
     // Until a restore has ended, resumed workers would take its missing contents for damage.
-    if status.warnings.iter().any(|warning| warning == UNFINISHED_RESTORE) {
+    if status.warnings.iter().any(|warning| warning.kind == WarningKind::RestoreUnfinished) {
         return;
     }
     for WorkerStatus { name, node, state, .. } in &status.workers {
         if *node == status.answered_by && state == WorkerState::Paused.as_str() {
-            let advice = format!("`skep worker resume {name}` lets it continue");
-            status.warnings.push(format!("the worker {name} is paused; {advice}"));
+            status.warnings.push(Warning::worker_paused(name));
         }
     }
 }

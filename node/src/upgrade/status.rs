@@ -1,6 +1,7 @@
 //! The status of an upgrade, and the decision whether it can be finished. This module does no I/O.
 
 use serde::{Deserialize, Serialize};
+use skep_api::ports::Warning;
 use skep_metadata::level::Level;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
@@ -72,7 +73,7 @@ impl MemberLevels {
 }
 
 /// Returns the warning for `skep status` while the cluster runs below this node's level.
-pub(crate) fn warning(view: &SystemView) -> Result<Option<String>, StateError> {
+pub(crate) fn warning(view: &SystemView) -> Result<Option<Warning>, StateError> {
     let is_unfinished = view.level()? < Level::NEWEST && view.cluster()?.is_some();
-    Ok(is_unfinished.then(|| "an upgrade is not finished; see `skep upgrade status`".to_owned()))
+    Ok(is_unfinished.then(Warning::upgrade_unfinished))
 }

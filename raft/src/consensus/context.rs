@@ -97,6 +97,8 @@ pub(crate) struct Context {
     /// a recovery elsewhere, removed nodes could otherwise form a quorum of their own. It is also
     /// set once the node has turned out to be an old copy.
     pub(crate) removal: std::sync::OnceLock<String>,
+    /// True once a peer has refused this node as removed.
+    pub(crate) is_removed: AtomicBool,
     /// True while the node runs on without the files of its log.
     pub(crate) is_log_gone: AtomicBool,
     /// Becomes true when the node shuts down.
@@ -163,6 +165,7 @@ impl Context {
             system_shared: Mutex::default(),
             system_last: Mutex::default(),
             removal: std::sync::OnceLock::new(),
+            is_removed: AtomicBool::new(false),
             is_log_gone: false.into(),
             stop: watch::Sender::new(false),
             started_at: Instant::now(),

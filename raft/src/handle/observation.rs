@@ -21,6 +21,12 @@ impl Metadata {
         self.context.space.room_bytes()
     }
 
+    /// Returns true once a peer has refused this node as removed from the cluster.
+    #[must_use]
+    pub fn is_removed(&self) -> bool {
+        self.context.is_removed.load(Ordering::Acquire)
+    }
+
     /// Returns true from the abandoning of a log until the groups have their voters again.
     #[must_use]
     pub fn is_rejoining(&self) -> bool {

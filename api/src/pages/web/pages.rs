@@ -209,7 +209,7 @@ pub(super) fn nodes(frame: &Frame<'_>, status: &ClusterStatus) -> Markup {
         "Nodes",
         &html! {
             h1 { "Nodes" }
-            @for warning in &status.warnings { p.wrong { (warning) } }
+            @for warning in &status.warnings { p.wrong { (warning.text) } }
             (node_table(status))
             h2 { "Devices" }
             (device_table(status))

@@ -14,7 +14,7 @@ use super::buckets::DATASOURCE;
 use super::folders::{self, BucketFolder};
 use super::holds::DAYS_MAX;
 use super::public;
-use crate::ports::ClusterStatus;
+use crate::ports::{ClusterStatus, Warning, WarningKind};
 
 /// The most lines of one kind.
 const SHOWN_MAX: usize = 20;
@@ -23,7 +23,7 @@ const SHOWN_MAX: usize = 20;
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct BucketFindings {
-    warnings: Vec<String>,
+    warnings: Vec<Warning>,
     advice: Vec<String>,
 }
 
@@ -52,10 +52,7 @@ pub async fn bucket_findings(
         if bucket.public_reading.is_some()
             && matches!(public::is_upheld(view, &Facts::default(), &bucket), Ok(false))
         {
-            closed.push(format!(
-                "the public bucket {name} refuses all visitors, because the author of its policy \
-                 has no access or may not share: set the policy again, or delete it"
-            ));
+            closed.push(Warning::public_bucket_closed(name).text);
         }
         if bucket.is_locked && !bucket.attributes.contains_key(DAYS_MAX) {
             unlimited.push(format!(
@@ -65,7 +62,9 @@ pub async fn bucket_findings(
         }
     }
     let left = left_behind(metadata, view, Instant::now() + wait).await;
-    BucketFindings { warnings: capped(closed), advice: [capped(unlimited), capped(left)].concat() }
+    let warnings =
+        Warning::join(capped(closed), std::iter::repeat(WarningKind::PublicBucketClosed));
+    BucketFindings { warnings, advice: [capped(unlimited), capped(left)].concat() }
 }
 
 /// Describes the folders without a workspace, the largest first.

@@ -61,6 +61,10 @@ impl NodePort for FakePort {
         self.outages.clone()
     }
 
+    fn causes(&self, _status: &ClusterStatus) -> Vec<skep_api::ports::WarningCause> {
+        Vec::new()
+    }
+
     fn protocols(&self) -> &ProtocolMeters {
         &self.protocols
     }

@@ -30,7 +30,9 @@ async fn a_faulty_scanner_passes_nothing_and_stops_nothing_else() {
     let Some(clamd) = Clamd::finding(MARKER).await else { return };
     let port = Arc::new(FakePort::default());
     let node = Node::start_behind(Arc::clone(&port)).await;
-    let warnings = || port.outages.warnings(&node.metadata.system_stale()).join("\n");
+    let warnings = || -> String {
+        port.outages.warnings(&node.metadata.system_stale()).into_iter().map(|it| it.text).collect()
+    };
     node.scan_with(&clamd).await;
     node.write("common-files/scanned", "text").await;
     assert!(node.read("common-files/scanned").await.is_ok());

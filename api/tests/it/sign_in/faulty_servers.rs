@@ -54,7 +54,12 @@ impl Stage {
     }
 
     fn warnings(&self) -> String {
-        self.port.outages.warnings(&self.node.metadata.system_stale()).concat()
+        self.port
+            .outages
+            .warnings(&self.node.metadata.system_stale())
+            .into_iter()
+            .map(|it| it.text)
+            .collect()
     }
 
     fn assert_warns(&self, why: &str) {

@@ -183,6 +183,7 @@ export interface components {
             deleted_bytes: number;
             devices: components["schemas"]["DeviceStatus"][];
             disk: components["schemas"]["DiskUsage"];
+            encrypted: boolean;
             full_redundancy: boolean;
             groups: components["schemas"]["GroupStatus"][];
             growth?: components["schemas"]["StorageGrowth"] | null;
@@ -200,6 +201,7 @@ export interface components {
             transfers: components["schemas"]["TransferStatus"];
             unlinked_bytes: number;
             unreadable_chunks: number;
+            warning_kinds: string[];
             warnings: string[];
             workers: components["schemas"]["WorkerStatus"][];
         };
@@ -1380,6 +1382,7 @@ export interface components {
             Roles: components["schemas"]["MergedRole"][];
         };
         WarningCause: {
+            kind: string;
             next_step?: string | null;
             warnings: string[];
         };

@@ -21,6 +21,7 @@ async fn replace_log(cluster: &Cluster) {
     run(cluster, &["scrub"]).await;
     wait_for_status(cluster, 0, "new segments", |status| {
         status["warnings"].to_string().contains("the Raft log was damaged")
+            && status["warning_kinds"].to_string().contains("log_damaged")
             && old.iter().all(|segment| !segment.exists())
     })
     .await;

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use metrics::{Unit, describe_gauge, gauge};
-use skep_api::ports::{BackupScheduleStatus, BackupStatus, ClusterStatus, RunningBackupStatus};
+use skep_api::ports::{
+    BackupScheduleStatus, BackupStatus, ClusterStatus, RunningBackupStatus, Warning,
+};
 use skep_metadata::level::Level;
 use skep_metadata::state::limits::{BACKUP_FIRST_WAIT_SECONDS_MAX, BACKUP_LEASE_SECONDS};
 use skep_metadata::system_view::SystemView;
@@ -13,9 +15,6 @@ use skep_raft::handle::Metadata;
 use super::writer::{self, WRITER_REMOVED};
 use crate::clock::System;
 
-/// The warning of a cluster that awaits its contents.
-pub(crate) const UNFINISHED_RESTORE: &str =
-    "the restore is unfinished: join all nodes, and run `skep backup fill TARGET`";
 /// The time of the last good backup.
 const BACKUP_LAST_SUCCESS: &str = "skep_backup_last_success_timestamp_seconds";
 /// The delay after which a scheduled run that has not begun is overdue.
@@ -79,12 +78,11 @@ pub(crate) fn add_to(status: &mut ClusterStatus, metadata: &Metadata) {
     let view = metadata.system_stale();
     let mut record = current(metadata, &view);
     if record.awaits_contents {
-        status.warnings.insert(0, UNFINISHED_RESTORE.to_owned());
+        status.warnings.insert(0, Warning::restore_unfinished());
     }
     if let Some(schedule) = record.schedule.as_mut().filter(|it| writer::is_removed(&view, it)) {
         WRITER_REMOVED.clone_into(&mut schedule.last_error);
-        let target = &schedule.target;
-        status.warnings.push(format!("the backups to {target} have stopped: {WRITER_REMOVED}"));
+        status.warnings.push(Warning::backups_stopped(&schedule.target, WRITER_REMOVED));
     } else if let Some(schedule) = &record.schedule {
         if writer::is_leaving(&view, schedule) {
             status.warnings.push(writer::leaving_warning(schedule));
@@ -93,11 +91,11 @@ pub(crate) fn add_to(status: &mut ClusterStatus, metadata: &Metadata) {
         let is_late =
             schedule.due_at.saturating_add(OVERDUE_SECONDS * SECOND_MICROS) < now(metadata);
         if !error.is_empty() {
-            status.warnings.push(format!("the last backup to {target} failed: {error}"));
+            status.warnings.push(Warning::backup_failed(target, error));
         } else if is_misdated(schedule, now(metadata)) {
-            status.warnings.push(format!("a wrong clock has postponed the backup to {target}"));
+            status.warnings.push(Warning::backup_postponed(target));
         } else if is_late && !record.running.contains_key(target) {
-            status.warnings.push(format!("the backup to {target} is overdue; is its node up?"));
+            status.warnings.push(Warning::backup_overdue(target));
         }
     }
     let running = record.running.into_iter().map(|(target, run)| RunningBackupStatus {

@@ -1,5 +1,6 @@
 //! Warns when the node that writes the scheduled folder leaves, since no other node takes over.
 
+use skep_api::ports::Warning;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{BackupSchedule, NodeState};
 use skep_placement::ids::NodeId;
@@ -22,10 +23,6 @@ pub(super) fn is_leaving(view: &SystemView, schedule: &BackupSchedule) -> bool {
     matches!(view.node(NodeId(schedule.node)), Ok(Some(node)) if node.leaving_since != 0)
 }
 
-pub(super) fn leaving_warning(schedule: &BackupSchedule) -> String {
-    format!(
-        "the scheduled backups to {} end with node {}: keep that folder, and run `skep backup \
-         schedule TARGET` on another node",
-        schedule.target, schedule.node
-    )
+pub(super) fn leaving_warning(schedule: &BackupSchedule) -> Warning {
+    Warning::backup_node_leaving(&schedule.target, schedule.node)
 }

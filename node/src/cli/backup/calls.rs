@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
+use skep_api::ports::Warning;
 use skep_metadata::wire::meta::v1::{BackupCommand, PlacedChunk, backup_command};
 use skep_placement::ids::GroupId;
 
 use crate::admin_rpc::wire::offsite_request::What;
 use crate::admin_rpc::wire::{OffsiteRequest, PlanBackupRequest};
 use crate::backup::offsite::run::ChunkSupply;
-use crate::backup::offsite::status::UNFINISHED_RESTORE;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
 
@@ -27,9 +27,8 @@ impl BackupCalls {
         let plan =
             self.0.ask(async |it| it.plan_backup(PlanBackupRequest::default()).await).await?;
         if plan.awaits_contents {
-            return Err(
-                CliError::failed(UNFINISHED_RESTORE).with_detail("no backup is made until then")
-            );
+            return Err(CliError::failed(Warning::restore_unfinished().text)
+                .with_detail("no backup is made until then"));
         }
         Ok(())
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use indicatif::HumanDuration;
 use serde_json::Value;
+use skep_api::ports::Warning;
 
 use super::{StatusRow, can_fail, data_folder_exception};
 use crate::cli::output;
@@ -33,13 +34,13 @@ pub(super) fn lines(status: &Value, now_seconds: u64) -> Vec<String> {
 }
 
 /// Lists the first cause, and as many others as fit.
-fn cause_lines(faults: &[&str]) -> Vec<String> {
+fn cause_lines(faults: &[&Warning]) -> Vec<String> {
     let all = causes::of(faults);
     let mut lines = Vec::new();
     let mut height = 0;
     for (shown, cause) in all.iter().enumerate() {
-        let mut own = vec![format!("- {}", cause.text())];
-        own.extend(cause.next_step.map(|step| format!("  next: {step}")));
+        let mut own = vec![format!("- {}", causes::summary(cause))];
+        own.extend(cause.next_step.as_ref().map(|step| format!("  next: {step}")));
         height += screen_rows(&own);
         if height > CAUSE_ROWS_MAX && shown > 0 {
             lines
@@ -99,6 +100,7 @@ mod tests {
             "repair_queue": 7,
             "backup": {"last_success_at": 100},
             "warnings": ["node 3 (n3) does not answer", "7 chunks wait for repair or a move"],
+            "warning_kinds": ["node_silent", "repair_queued"],
         })
     }
 
@@ -122,6 +124,7 @@ mod tests {
         let warnings: Vec<String> = (100..200).map(|length| "x".repeat(length)).collect();
         let mut status = with_a_dead_node();
         status["warnings"] = json!(warnings);
+        status["warning_kinds"] = Value::Null;
         status["unreadable_chunks"] = json!(1);
         let shown = lines(&status, 0);
         assert!(screen_rows(&shown) < 24, "{shown:?}");

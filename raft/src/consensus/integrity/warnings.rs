@@ -24,6 +24,20 @@ pub(crate) enum WarningTopic {
     SlowSyncs,
 }
 
+impl WarningTopic {
+    /// Returns the name that the kind has in `api/src/ports/warning_kind.rs`.
+    fn kind(self) -> &'static str {
+        match self {
+            Self::Log => "log_damaged",
+            Self::Spare(_) => "spare_missing",
+            Self::Reverted(_) => "log_reverted",
+            Self::Ceilings(_) => "limits_near",
+            Self::SetAside => "state_set_aside",
+            Self::SlowSyncs => "syncs_slow",
+        }
+    }
+}
+
 /// The warnings of a node, each with the time at which it expires.
 #[derive(Debug, Default)]
 pub(crate) struct Warnings(Mutex<BTreeMap<WarningTopic, (String, Instant)>>);
@@ -48,8 +62,8 @@ impl Warnings {
         self.current().remove(&topic);
     }
 
-    pub(crate) fn texts(&self) -> Vec<String> {
-        self.current().values().map(|(text, _)| text.clone()).collect()
+    pub(crate) fn texts_and_kinds(&self) -> (Vec<String>, Vec<String>) {
+        self.current().iter().map(|(topic, (text, _))| (text.clone(), topic.kind().into())).unzip()
     }
 
     fn current(&self) -> MutexGuard<'_, BTreeMap<WarningTopic, (String, Instant)>> {

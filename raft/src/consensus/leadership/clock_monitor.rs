@@ -20,7 +20,7 @@ use super::resignation::{Resignations, Shortcoming};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
-use crate::errors::{REMOVED, SUPERSEDED};
+use crate::errors::{REMOVED, RemovedNode, SUPERSEDED};
 use crate::metrics as names;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{ClockReply, ClockRequest};
@@ -126,7 +126,8 @@ async fn ask(
 /// refusal as an older process.
 fn note_removal(context: &Context, peer: NodeId, status: &tonic::Status) {
     static EXPLAINED: Once = Once::new();
-    if status.code() == tonic::Code::PermissionDenied && status.message().ends_with(REMOVED) {
+    if RemovedNode::of(status) == Some(RemovedNode::Caller) {
+        context.is_removed.store(true, std::sync::atomic::Ordering::Release);
         let why = format!("node {peer} says that this node {REMOVED}; shut it down");
         if context.removal.set(why.clone()).is_ok() {
             tracing::error!("{why}");

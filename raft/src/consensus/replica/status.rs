@@ -28,7 +28,7 @@ pub(crate) fn of_all(context: &Context) -> Vec<ReplicaStatus> {
         ..ReplicaStatus::default()
     }));
     if let Some(first) = all.first_mut() {
-        first.warnings = context.warnings.texts();
+        (first.warnings, first.warning_kinds) = context.warnings.texts_and_kinds();
     }
     all
 }
@@ -109,6 +109,7 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
         scrub: None,
         state_bytes: 0,
         warnings: Vec::new(),
+        warning_kinds: Vec::new(),
         faults: context.fitness.view().faults(),
         unsettled: metrics.membership_config != metrics.committed_membership_config,
         commit_index: index(metrics.cluster_committed),

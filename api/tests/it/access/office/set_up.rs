@@ -78,7 +78,7 @@ async fn a_hanging_editor_stops_only_the_opening_and_the_status_says_so() {
     );
     assert_eq!(status, 503);
     let warnings = || port.outages.warnings(&node.metadata.system_stale());
-    assert!(warnings().concat().contains("in time"), "{:?}", warnings());
+    assert!(warnings()[0].text.contains("in time"), "{:?}", warnings());
     node.call_as(admin, "DELETE", SETTINGS, Value::Null).await;
     assert!(warnings().is_empty());
     office.node.stop().await;

@@ -54,7 +54,8 @@ impl Office {
         let mut status = ClusterStatus::default();
         let wait = Duration::from_secs(30);
         bucket_findings(metadata, &metadata.system_stale(), wait).await.add_to(&mut status);
-        [status.warnings, status.advice].concat().join("\n")
+        let warnings = status.warnings.into_iter().map(|warning| warning.text);
+        warnings.chain(status.advice).collect::<Vec<_>>().join("\n")
     }
 
     pub(super) async fn enable_versioning(&self) {

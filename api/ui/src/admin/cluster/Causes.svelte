@@ -1,5 +1,6 @@
 <!-- The cluster's warnings: each cause once, with its next step. -->
 <script lang="ts">
+  import { formatList } from '../../core/format';
   import { t } from '../../language/language';
   import Fold from '../../ui/Fold.svelte';
   import Icon from '../../ui/Icon.svelte';
@@ -8,11 +9,25 @@
 
   const NAMED_MAX = 3;
   let { overview }: { overview: Overview } = $props();
-  const causes = $derived(causesOf(overview));
+  const causes = $derived(
+    causesOf(overview).map((cause) =>
+      cause.kind === 'one_copy' ? { ...cause, warnings: cause.warnings.map(namePool) } : cause,
+    ),
+  );
+
+  /** No screen shows the number of a pool, so it is named after its datasources. */
+  function namePool(numbered: string, index: number) {
+    const { pools, datasources } = overview.status;
+    const id = pools.filter(({ code }) => code.endsWith('+0'))[index]?.id;
+    const names = datasources.filter(({ pool }) => pool === id).map(({ name }) => name);
+    return names.length
+      ? t`The storage of ${formatList(names)} keeps one copy: files are lost if a device fails.`
+      : numbered;
+  }
 </script>
 
 {#snippet lines(texts: string[])}
-  {#each texts as text, index (index)}<p><ServerText {text} status={overview.status} /></p>{/each}
+  {#each texts as text, index (index)}<p><ServerText {text} /></p>{/each}
 {/snippet}
 
 {#if causes.length}

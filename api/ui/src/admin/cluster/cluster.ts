@@ -27,7 +27,7 @@ export const followCluster = () =>
 
 /** During an upgrade, the answer may come from a node that does not group its warnings. */
 export const causesOf = ({ causes, status }: Overview): Overview['causes'] =>
-  causes ?? status.warnings.map((warning) => ({ warnings: [warning] }));
+  causes ?? status.warnings.map((warning) => ({ kind: 'unknown', warnings: [warning] }));
 
 export const pathOf = (change: Change) =>
   'action' in change ? ACTIONS_PATH : '/a/skep/cluster/replace-node';
