@@ -83,6 +83,8 @@ pub struct AppOptions {
     pub held_bytes: usize,
     /// If true, `/metrics` requires no authentication.
     pub metrics_public: bool,
+    /// The maximum number of change streams, sockets and long polls.
+    pub feeds_max: usize,
 }
 
 impl Default for AppOptions {
@@ -99,6 +101,7 @@ impl Default for AppOptions {
             bodies_bytes: limits::BODIES_BYTES,
             held_bytes: limits::HELD_BYTES + limits::BODIES_BYTES,
             metrics_public: true,
+            feeds_max: limits::FEEDS_OPEN,
         }
     }
 }
@@ -160,12 +163,7 @@ impl App {
     /// Creates the shared state.
     #[must_use]
     pub fn new(parts: AppParts, options: AppOptions) -> Self {
-        Self::with_feeds_max(parts, options, limits::FEEDS_OPEN)
-    }
-
-    /// Like [`App::new`], with another limit on change streams, sockets and long polls.
-    #[must_use]
-    pub fn with_feeds_max(parts: AppParts, options: AppOptions, feeds_max: usize) -> Self {
+        let feeds_max = options.feeds_max;
         let AppParts { metadata, chunks, node, clock, random } = parts;
         metadata.shares().limit_memory(options.held_bytes);
         let stamp_clock = time_bounds::stamp_clock(Arc::clone(&clock), metadata.clone());

@@ -22,6 +22,3 @@ pub(crate) mod ticket;
 pub(crate) mod time_bounds;
 pub mod token;
 pub(crate) mod totp;
-
-// These paths are part of release 0.1.0.
-pub use crate::secret;

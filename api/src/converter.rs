@@ -19,7 +19,6 @@ pub use self::tiff::TiffDrawing;
 /// The result to derive from a file.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum ConverterTask {
     /// The name of a workbook's first sheet in one line, and then that sheet as CSV.
     FirstSheet,

@@ -48,15 +48,3 @@ mod wopi;
 
 pub use self::office::health::watch_editor;
 pub use self::outside_tls::tls_provider;
-
-// These paths are part of release 0.1.0.
-pub use self::app::refusals;
-pub use self::pages::{page, web};
-pub use self::ports::{drain_estimate, growth, peer_requests, protocols, tolerance};
-pub use self::request::{
-    conditions as request_conditions, context as request_context, transfer_retry,
-};
-pub use self::rest::openapi;
-pub use self::server::health;
-pub use skep_admission::{budget, client_connection, slots};
-pub use skep_convert as convert;

@@ -32,7 +32,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
-use skep_convert::Conversion;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Actor, Command, ContentAnswer, NewContent, TreeCommand, command, content_command, new_content,
@@ -45,7 +44,7 @@ pub use skep_raft::options::Clock;
 use tokio::time::Instant;
 
 use crate::converter::ConverterTask;
-use crate::error_code::{ErrorCode, Failure};
+use crate::error_code::Failure;
 use crate::ports::peer_requests::{LiveNodes, PeerRequest};
 use crate::ports::protocols::ProtocolMeters;
 use crate::request::read_ids::CommandInFlight;
@@ -290,9 +289,7 @@ pub trait NodePort: Send + Sync {
     fn metrics_text(&self) -> String;
 
     /// Returns the key for all that is written to this node's disks, if the cluster is encrypted.
-    fn disk_key(&self) -> Option<skep_cipher::DiskKey> {
-        None
-    }
+    fn disk_key(&self) -> Option<skep_cipher::DiskKey>;
 
     /// Returns the key that seals secrets in the metadata. All nodes have the same one.
     fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]>;
@@ -308,28 +305,12 @@ pub trait NodePort: Send + Sync {
     /// Dropping the future ends the process.
     fn convert(
         &self,
-        conversion: Conversion,
+        task: ConverterTask,
         source: ByteStream,
     ) -> BoxFuture<'_, Result<Bytes, Failure>>;
 
-    /// Like [`Self::convert`], for any task.
-    ///
-    /// # Errors
-    /// Fails for the same reasons, or if the port does not implement it.
-    fn run_converter(
-        &self,
-        _task: ConverterTask,
-        _source: ByteStream,
-    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
-        Box::pin(async {
-            Err(Failure::new(ErrorCode::Unsupported, "this node cannot convert that"))
-        })
-    }
-
     /// Returns the number of conversions that fit into the node's memory. Further ones wait.
-    fn converters_max(&self) -> usize {
-        usize::MAX
-    }
+    fn converters_max(&self) -> usize;
 
     /// Returns the nodes that are responding.
     fn live_nodes(&self) -> LiveNodes;
@@ -342,9 +323,7 @@ pub trait NodePort: Send + Sync {
     fn status<'a>(&'a self) -> BoxFuture<'a, ClusterStatus>;
 
     /// Like [`NodePort::status`], but may reuse a status that is up to a second old.
-    fn recent_status(&self) -> BoxFuture<'_, ClusterStatus> {
-        self.status()
-    }
+    fn recent_status(&self) -> BoxFuture<'_, ClusterStatus>;
 
     /// Groups the warnings of a status by their causes, worst first.
     fn causes(&self, status: &ClusterStatus) -> Vec<WarningCause>;
@@ -353,9 +332,7 @@ pub trait NodePort: Send + Sync {
     fn protocols(&self) -> &ProtocolMeters;
 
     /// Returns the record in which the API notes failing outside servers for the status.
-    fn outages(&self) -> outside::OutsideOutages {
-        outside::OutsideOutages::default()
-    }
+    fn outages(&self) -> outside::OutsideOutages;
 
     /// Returns the names of the node's running background tasks.
     fn tasks(&self) -> Vec<String>;
@@ -377,12 +354,10 @@ pub trait NodePort: Send + Sync {
     /// As [`Self::prepare`]. It also fails if the node still answers.
     fn prepare_replacement<'a>(
         &'a self,
-        _view: &'a SystemView,
-        _replacement: NodeReplacement,
-        _mode: ActionMode,
-    ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
-        Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "this node cannot replace nodes")) })
-    }
+        view: &'a SystemView,
+        replacement: NodeReplacement,
+        mode: ActionMode,
+    ) -> BoxFuture<'a, Result<PreparedAction, Failure>>;
 }
 
 /// A cryptographically secure random source.

@@ -54,10 +54,6 @@ mod routing;
 pub mod socket;
 mod when_woken;
 
-// These paths are part of release 0.1.0.
-pub use self::socket::receive_buffer;
-pub use skep_admission::log_allowance::LogAllowance;
-
 /// The server's limits and timeouts.
 #[derive(Clone, Debug)]
 pub struct ServerOptions {

@@ -46,7 +46,7 @@ pub(crate) mod mail;
 pub(crate) mod objects;
 pub(crate) mod organisation;
 pub mod paths;
-pub(crate) mod people;
+pub mod people;
 mod proposal;
 mod queries;
 mod receipt;
@@ -54,7 +54,7 @@ pub(crate) mod revision;
 pub(crate) mod scan_turns;
 pub(crate) mod sealing;
 pub(crate) mod sharing;
-pub(crate) mod sign_in;
+pub mod sign_in;
 pub(crate) mod sync_folder;
 mod system_turns;
 pub mod workspaces;
@@ -62,14 +62,6 @@ pub mod workspaces;
 pub use self::objects::findings::{BucketFindings, bucket_findings};
 pub use self::sign_in::key_pairs::KeyPairOwner;
 pub use self::sign_in::key_setup::{KeySetup, set_up_key};
-
-// These paths are part of release 0.1.0.
-pub use self::cluster::datasources;
-pub use self::files::{batch, listing, locks, metadata, properties, transfer, tree};
-pub use self::history::{feed, policies, recycle, restore, versions};
-pub use self::paths::{instant, place, user_path};
-pub use self::people::identity;
-pub use self::sign_in::sessions;
 
 /// The dependencies of the service.
 #[derive(Clone)]

@@ -23,67 +23,6 @@ pub struct BenchCli {
     pub run: RunOptions,
 }
 
-/// Benchmarks Skep against the limits of this machine.
-#[derive(Debug, Parser)]
-pub(crate) struct WholeCli {
-    #[command(flatten)]
-    pub(crate) released: BenchCli,
-    #[command(flatten)]
-    pub(crate) later: LaterOptions,
-}
-
-/// The options that are not in [`RunOptions`], which is public and cannot grow.
-#[derive(Args, Debug, Default)]
-pub(crate) struct LaterOptions {
-    /// Add this round-trip time between the nodes, and count the round trips of each request
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=100))]
-    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "target", "long"])]
-    pub(crate) delay: Option<u64>,
-    /// Compare a much used cluster with a new one
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    pub(crate) ageing: bool,
-    /// Compare clusters with ten times as many files or people, and keep them for the next run
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup", "long"])]
-    pub(crate) large: bool,
-    /// With --large: the smaller number of files, rounded up to hundreds [default: 200000]
-    #[arg(long, value_name = "N", requires = "large")]
-    #[arg(value_parser = clap::value_parser!(u64).range(1..=9_000_000))]
-    pub(crate) files: Option<u64>,
-    /// With --large: the smaller number of people, rounded up to fives [default: 500]
-    #[arg(long, value_name = "N", requires = "large")]
-    #[arg(value_parser = clap::value_parser!(u64).range(1..=100_000))]
-    pub(crate) people: Option<u64>,
-    /// Measure up to 10,000 event sockets on one node
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with = "ageing")]
-    pub(crate) sockets: bool,
-    /// Compare an encrypted cluster with a plain one
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    pub(crate) encryption: bool,
-    /// Compare downloads of files that clamd has scanned with plain ones
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup"])]
-    #[arg(conflicts_with = "large")]
-    pub(crate) scanning: bool,
-    /// Compare a versioned bucket with a plain one
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "backup"])]
-    pub(crate) versioning: bool,
-    /// Compare a cluster that has ten webhooks with one that has none
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with_all = ["ageing", "large", "sockets", "encryption", "versioning"])]
-    #[arg(conflicts_with = "backup")]
-    pub(crate) webhooks: bool,
-    /// Measure backups to MinIO, whose program is in this folder, and restores from it
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
-    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]
-    pub(crate) backup: Option<PathBuf>,
-    /// Measure nothing, but run the load from which profile-guided optimisation learns
-    #[arg(long, conflicts_with_all = ["list", "before", "target"])]
-    pub(crate) train: bool,
-}
-
 /// The roles in which a run starts further copies of this binary.
 #[derive(Debug, Subcommand)]
 pub enum InternalCommand {
@@ -128,6 +67,53 @@ pub struct RunOptions {
     /// Count the instructions and allocations of small requests with valgrind
     #[arg(long, conflicts_with_all = ["scale", "rivals", "target", "long"])]
     pub counts: bool,
+    /// Add this round-trip time between the nodes, and count the round trips of each request
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=100))]
+    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "target", "long"])]
+    pub delay: Option<u64>,
+    /// Compare a much used cluster with a new one
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    pub ageing: bool,
+    /// Compare clusters with ten times as many files or people, and keep them for the next run
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup", "long"])]
+    pub large: bool,
+    /// With --large: the smaller number of files, rounded up to hundreds [default: 200000]
+    #[arg(long, value_name = "N", requires = "large")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=9_000_000))]
+    pub files: Option<u64>,
+    /// With --large: the smaller number of people, rounded up to fives [default: 500]
+    #[arg(long, value_name = "N", requires = "large")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    pub people: Option<u64>,
+    /// Measure up to 10,000 event sockets on one node
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with = "ageing")]
+    pub sockets: bool,
+    /// Compare an encrypted cluster with a plain one
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    pub encryption: bool,
+    /// Compare downloads of files that clamd has scanned with plain ones
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup"])]
+    #[arg(conflicts_with = "large")]
+    pub scanning: bool,
+    /// Compare a versioned bucket with a plain one
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "backup"])]
+    pub versioning: bool,
+    /// Compare a cluster that has ten webhooks with one that has none
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "large", "sockets", "encryption", "versioning"])]
+    #[arg(conflicts_with = "backup")]
+    pub webhooks: bool,
+    /// Measure backups to MinIO, whose program is in this folder, and restores from it
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
+    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]
+    pub backup: Option<PathBuf>,
+    /// Measure nothing, but run the load from which profile-guided optimisation learns
+    #[arg(long, conflicts_with_all = ["list", "before", "target"])]
+    pub train: bool,
     /// List the selected rows and exit
     #[arg(long)]
     pub list: bool,
@@ -221,7 +207,7 @@ mod tests {
 
     #[test]
     fn the_command_line_is_consistent() {
-        super::WholeCli::command().debug_assert();
+        BenchCli::command().debug_assert();
         assert!(BenchCli::try_parse_from(["skep-bench"]).is_err(), "a binary is needed");
         assert!(BenchCli::try_parse_from(["skep-bench", "--skep", "x", "--seconds", "0"]).is_err());
         let guard =

@@ -19,7 +19,7 @@ use self::findings::{CostUnit, SizeCost};
 use self::journal::RunJournal;
 use self::progress::announced;
 use self::site::{SitePair, Stock};
-use crate::cli::{LaterOptions, RunOptions};
+use crate::cli::RunOptions;
 use crate::fault::Fault;
 use crate::output;
 use crate::study::Study;
@@ -73,13 +73,9 @@ pub(crate) fn row_names() -> Vec<String> {
 }
 
 /// Measures the named rows, except those that an unfinished run has measured.
-pub(crate) async fn study(
-    options: &RunOptions,
-    later: &LaterOptions,
-    rows: &[String],
-) -> Result<Study, Fault> {
-    let files = later.files.unwrap_or(FILES_DEFAULT).next_multiple_of(files::PER_FOLDER);
-    let people = later.people.unwrap_or(PEOPLE_DEFAULT).next_multiple_of(people::PER_TEAM);
+pub(crate) async fn study(options: &RunOptions, rows: &[String]) -> Result<Study, Fault> {
+    let files = options.files.unwrap_or(FILES_DEFAULT).next_multiple_of(files::PER_FOLDER);
+    let people = options.people.unwrap_or(PEOPLE_DEFAULT).next_multiple_of(people::PER_TEAM);
     let changes = (files / FILES_PER_CHANGE).next_multiple_of(files::PER_FOLDER);
     let mut journal = RunJournal::open(options)?;
     let mut costs = Vec::new();

@@ -53,17 +53,17 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use cli::{InternalCommand, WholeCli};
+use cli::{BenchCli, InternalCommand};
 
 /// Parses the command line and runs the benchmark.
 pub fn run() -> ExitCode {
-    let WholeCli { released: cli, later } = WholeCli::parse();
+    let cli = BenchCli::parse();
     let ended = match cli.own {
         Some(InternalCommand::Guard { words }) => Err(child::exec_guarded(&words)),
         Some(InternalCommand::LimitNode(options)) => {
             limit::run(&options).map(|()| ExitCode::SUCCESS)
         }
-        None => run::studies::run(&cli.run, &later),
+        None => run::studies::run(&cli.run),
     };
     ended.unwrap_or_else(|fault| {
         output::error(&fault.to_string());

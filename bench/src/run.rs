@@ -13,7 +13,7 @@ use time::macros::format_description;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::child::exit_with_parent;
-use crate::cli::{LaterOptions, RunOptions};
+use crate::cli::RunOptions;
 use crate::fault::Fault;
 use crate::machine::Machine;
 use crate::results::{Results, RowResult, tally};
@@ -28,10 +28,7 @@ const BULKY_FILE_BYTES: u64 = 100 << 10;
 ///
 /// # Errors
 /// If the run as a whole fails. Failed rows appear in the results and set the exit code.
-pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
-    if options.scale || options.counts || options.rivals.is_some() {
-        return studies::run(options, &LaterOptions::default());
-    }
+fn run_rows(options: &RunOptions) -> Result<ExitCode, Fault> {
     let rows = select(all(), options.rows.as_deref(), options.long)?;
     if options.list {
         return Ok(list(&rows.iter().map(Row::id).collect::<Vec<_>>(), options));

@@ -9,7 +9,6 @@ mod footprint;
 mod idle;
 mod load;
 pub(crate) mod people;
-mod shape_sums;
 mod shares;
 mod subject;
 mod tables;

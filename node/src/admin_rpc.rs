@@ -27,7 +27,7 @@ use skep_api::app::App;
 use skep_api::auth::rights::{Administer, Authorized, Cluster};
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::NodePort;
-use skep_api::request_context::RequestContext;
+use skep_api::request::context::RequestContext;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::NodeId;
 use skep_raft::handle::Metadata;

@@ -18,9 +18,6 @@ pub use skep_frames::{frame, messages, wire};
 
 use crate::device_store::{ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 
-/// The ALPN protocol name for shard connections.
-pub const SHARD_PROTOCOL: &[u8] = b"skep-shard/1";
-
 /// Shard operations on any device of the cluster.
 pub trait ShardTransport: Send + Sync + fmt::Debug {
     /// Stores a shard and returns once it is durable.
@@ -34,10 +31,8 @@ pub trait ShardTransport: Send + Sync + fmt::Debug {
         &self,
         device: DeviceId,
         record: ShardRecord,
-        _limit: wire::FillLimit,
-    ) -> BoxFuture<'_, Result<(), TransportError>> {
-        self.put(device, record)
-    }
+        limit: wire::FillLimit,
+    ) -> BoxFuture<'_, Result<(), TransportError>>;
     /// Reads 64 KiB blocks of a shard; checksums were verified by the device and are verified again
     /// on arrival.
     fn read(
@@ -53,9 +48,7 @@ pub trait ShardTransport: Send + Sync + fmt::Debug {
         device: DeviceId,
         key: ShardKey,
         blocks: Range<u32>,
-    ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>> {
-        self.read(device, key, blocks)
-    }
+    ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>>;
     /// Returns a shard's header without reading its payload.
     fn stat(
         &self,

@@ -19,9 +19,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use skep_api::auth::secret::Secret;
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::{ActionMode, ClusterAction, NewDatasource, NodeReplacement, PreparedAction};
+use skep_api::secret::Secret;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{self as meta, cluster_command::What};
 use skep_placement::ids::{ClusterId, GroupId, NodeId};
@@ -123,6 +123,7 @@ impl ClusterActions {
             Action::SetLeader { group, node } => request.set_leader(&group, node.as_deref()),
             Action::ReplaceVoter { group, node } => request.replace_voter(&group, &node),
             Action::PauseWorker { worker } => {
+                request.check_obeys(&worker)?;
                 settings::pause(meta::PauseWorker { worker, paused: true })
             }
             Action::ResumeWorker { worker } => {
@@ -132,7 +133,10 @@ impl ClusterActions {
                 let scrub = meta::operator_command::What::Scrub(meta::RequestScrub::default());
                 Ok(prepared(scrub, "all shards and replicas are being checked".to_owned()))
             }
-            Action::ThrottleWorker { worker, per_second } => settings::throttle(worker, per_second),
+            Action::ThrottleWorker { worker, per_second } => {
+                request.check_obeys(&worker)?;
+                settings::throttle(worker, per_second)
+            }
         }?;
         if mode == ActionMode::DryRun {
             request.check_command(action.command.clone())?;

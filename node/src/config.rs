@@ -154,6 +154,8 @@ pub struct MemoryConfig {
     pub block_cache_bytes: u64,
     /// The memory for metadata that is not yet flushed.
     pub write_buffer_bytes: u64,
+    /// The block cache that the devices' indexes share.
+    pub index_cache_bytes: u64,
 }
 
 /// The timing of garbage collection.
@@ -189,6 +191,8 @@ impl MemoryConfig {
 pub struct LimitsConfig {
     /// The maximum number of concurrent client connections.
     pub connections_max: usize,
+    /// The maximum number of change streams, sockets and long polls.
+    pub feeds_max: usize,
     /// How long requests may take to finish during shutdown.
     pub drain: Duration,
     /// How long a stopping node reports not ready before it stops accepting connections.
@@ -197,35 +201,12 @@ pub struct LimitsConfig {
     pub device_reserve_bytes: u64,
 }
 
-/// The keys that are not in [`Config`], which is public and cannot grow.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LaterConfig {
-    /// The maximum number of change streams, sockets and long polls.
-    pub(crate) feeds_max: usize,
-    /// The size of the block cache that the devices' indexes share.
-    pub(crate) index_cache_bytes: usize,
-}
-
-impl Default for LaterConfig {
-    fn default() -> Self {
-        Self { feeds_max: skep_api::limits::FEEDS_OPEN, index_cache_bytes: 64 << 20 }
-    }
-}
-
 impl Config {
     /// Reads the file and applies the overrides.
     ///
     /// # Errors
     /// [`Faults`], which lists every error in the configuration.
     pub fn load(file: &Path, overrides: &Overrides) -> Result<Self, Faults> {
-        Self::load_whole(file, overrides).map(|(config, _later)| config)
-    }
-
-    /// Like [`Config::load`], with the keys that only a running node needs.
-    pub(crate) fn load_whole(
-        file: &Path,
-        overrides: &Overrides,
-    ) -> Result<(Self, LaterConfig), Faults> {
         read::load(file, overrides)
     }
 

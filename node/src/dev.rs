@@ -22,7 +22,7 @@ use zeroize::Zeroizing;
 
 use crate::durable_file::{self, FileError, MODE_SECRET};
 use crate::encryption::AtRest;
-use crate::form::ClusterChoices;
+use crate::form::HomeLayout;
 use crate::identity::require_member;
 use children::Children;
 use plan::{DevPlan, NodePlan};
@@ -63,6 +63,10 @@ pub struct DevOptions {
     pub collect_after_seconds: Option<u64>,
     /// How long a device may be silent before it is rebuilt, or `None` for the default.
     pub rebuild_after_seconds: Option<u64>,
+    /// The way in which a new cluster stores the homes of its users.
+    pub homes: HomeLayout,
+    /// The way in which a new cluster stores its files.
+    pub at_rest: AtRest,
 }
 
 /// An error that prevents the cluster from running.
@@ -133,15 +137,6 @@ impl ShutdownSignals {
 /// # Errors
 /// [`DevError`]. No node is left running.
 pub async fn run(options: &DevOptions, report: ProgressFn<'_>) -> Result<(), DevError> {
-    run_with(options, ClusterChoices::DEFAULT, report).await
-}
-
-/// Like [`run`], with further choices for a new cluster.
-pub(crate) async fn run_with(
-    options: &DevOptions,
-    choices: ClusterChoices,
-    report: ProgressFn<'_>,
-) -> Result<(), DevError> {
     durable_file::create_folder(&options.dir)?;
     let dir = options.dir.canonicalize().map_err(FileError::at("find", &options.dir))?;
     let _lock = lock(&dir)?;
@@ -149,7 +144,7 @@ pub(crate) async fn run_with(
     let plan = DevPlan::of(&dir, options)?;
     let mut children = Children::default();
     let started = tokio::select! {
-        started = start(&dir, &plan, choices, &mut children, report) => started.map(|()| true),
+        started = start(&dir, &plan, options, &mut children, report) => started.map(|()| true),
         () = signals.recv() => Ok(false),
     };
     let run = match started {
@@ -196,7 +191,7 @@ fn remove_cluster_file(dir: &Path) -> Result<(), DevError> {
 async fn start(
     dir: &Path,
     plan: &DevPlan,
-    choices: ClusterChoices,
+    options: &DevOptions,
     children: &mut Children,
     report: ProgressFn<'_>,
 ) -> Result<(), DevError> {
@@ -209,8 +204,8 @@ async fn start(
     let is_growing = plan.nodes.iter().any(is_new);
     if is_new(first) {
         report("creating a new cluster");
-        children::init(first, plan, choices).await?;
-    } else if choices.at_rest == AtRest::Encrypted
+        children::init(first, plan, options).await?;
+    } else if options.at_rest == AtRest::Encrypted
         && matches!(AtRest::of(&first.data_folder), Ok(AtRest::Plain))
     {
         return Err(DevError::Refused(format!(

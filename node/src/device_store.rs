@@ -57,7 +57,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use skep_cipher::DiskKey;
 use skep_frames::wire::FillLimit;
-use skep_placement::ids::{DeviceId, InstanceId, PgId, Revision};
+use skep_placement::ids::{DeviceId, InstanceId, Revision};
 use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use adoption::adopt;
@@ -70,7 +70,6 @@ pub(crate) use fullness::Fullness;
 pub use identity::{DeviceIdentity, GROWTH_MARK_FILE, IDENTITY_FILE, identity_of};
 pub(crate) use identity::{RECORDS_FOLDER, check_key, is_vacant, original_identity};
 pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, RocksIndexes};
-pub(crate) use inspect::inspect_with_key;
 pub use inspect::{InspectedRecord, SegmentInspection, inspect_segment};
 pub use options::{DeviceOptions, OptionFault};
 pub(crate) use progress::OpenProgress;
@@ -110,25 +109,17 @@ struct Queues {
 
 impl DeviceStore {
     /// Opens a device: verifies its identity, locks the folder, and brings the index up to date.
+    /// A device that is initialized with a key is encrypted, and opens only with that key.
     ///
     /// This blocks while it scans unindexed records, so call it where blocking is allowed.
     ///
     /// # Errors
     /// [`OpenError`], whose message includes the folder and a remedy.
-    pub fn open(options: DeviceOptions) -> Result<DeviceStore, OpenError> {
-        Self::open_with_key(options, None)
-    }
-
-    /// Like [`Self::open`]. A device that is initialized with a key is encrypted, and opens only
-    /// with that key.
-    pub(crate) fn open_with_key(
-        options: DeviceOptions,
-        key: Option<DiskKey>,
-    ) -> Result<DeviceStore, OpenError> {
+    pub fn open(options: DeviceOptions, key: Option<DiskKey>) -> Result<DeviceStore, OpenError> {
         Self::open_watched(options, key, &OpenProgress::default())
     }
 
-    /// Like [`Self::open_with_key`], but another thread can watch and cancel the opening.
+    /// Like [`Self::open`], but another thread can watch and cancel the opening.
     pub(crate) fn open_watched(
         mut options: DeviceOptions,
         key: Option<DiskKey>,
@@ -303,27 +294,14 @@ impl DeviceStore {
         self.ask(|answer| ReaderRequest::Find { instance, answer }).await
     }
 
-    /// Lists the shards of a placement group that follow `after`, in key order. `limit` is capped
-    /// at `LIST_LIMIT_MAX`. An empty page marks the end.
-    ///
-    /// # Errors
-    /// [`ReadError`].
-    pub async fn list_pg(
-        &self,
-        pg: PgId,
-        after: Option<ShardKey>,
-        limit: usize,
-    ) -> Result<Vec<ShardHeader>, ReadError> {
-        self.ask(|answer| ReaderRequest::List { pg: Some(pg), after, limit, answer }).await
-    }
-
-    /// Lists the shards of all placement groups, like [`Self::list_pg`].
+    /// Lists the shards that follow `after`, in key order. `limit` is capped at `LIST_LIMIT_MAX`.
+    /// An empty page marks the end.
     pub(crate) async fn list(
         &self,
         after: Option<ShardKey>,
         limit: usize,
     ) -> Result<Vec<ShardHeader>, ReadError> {
-        self.ask(|answer| ReaderRequest::List { pg: None, after, limit, answer }).await
+        self.ask(|answer| ReaderRequest::List { after, limit, answer }).await
     }
 
     /// Lists a page of the shards of all placement groups that follow `after`. An empty page marks

@@ -23,8 +23,10 @@ pub(crate) const LEVEL: Level = Level::THREE;
 
 /// The way in which a cluster stores its files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AtRest {
+pub enum AtRest {
+    /// The files are not encrypted.
     Plain,
+    /// The files are encrypted with a key that is derived from the master key.
     Encrypted,
 }
 

@@ -94,7 +94,7 @@ pub(crate) async fn migrate(
 ) -> Result<Migrated, MigrationError> {
     let folders = OldFolders::find(sources, master.cluster(), target)?;
     let mut output = Output::begin(target, &folders.devices, master.cluster())?;
-    let shared = RocksShared::new(DATABASES)?;
+    let shared = RocksShared::new(DATABASES, None)?;
     let states = OldStates::open(&folders.nodes, master.cluster(), &shared, &output.scratch())?;
     let devices = folders.devices.iter().map(OldDevice::open).collect::<Result<Vec<_>, _>>()?;
     let old_system = states.of(GroupId::SYSTEM)?;

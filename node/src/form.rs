@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skep_api::auth::password::hash_password;
-use skep_api::auth::secret::Secret;
+use skep_api::secret::Secret;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, ClusterId, DeviceId, Generation, NodeId, RaftId};
@@ -43,6 +43,10 @@ pub struct FormOptions {
     pub admin_password: Zeroizing<String>,
     /// The default profile, or `None` to adapt it to the number of nodes.
     pub profile: Option<Profile>,
+    /// The way in which a new cluster stores the homes of its users.
+    pub homes: HomeLayout,
+    /// The way in which a new cluster stores its files.
+    pub at_rest: AtRest,
 }
 
 impl std::fmt::Debug for FormOptions {
@@ -67,40 +71,21 @@ impl std::fmt::Debug for Formed {
     }
 }
 
-/// Creates a cluster with the configured node as its first member.
-///
-/// # Errors
-/// [`NodeStartError`]. The call can safely be retried.
-pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, NodeStartError> {
-    form_with(config, options, ClusterChoices::DEFAULT).await
-}
-
 /// The way in which a new cluster stores the homes of its users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HomeLayout {
+pub enum HomeLayout {
     /// One Raft group holds all homes.
     OneGroup,
     /// The homes are spread over several Raft groups.
     Spread,
 }
 
-/// The choices for a new cluster that the released [`FormOptions`] lack.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ClusterChoices {
-    pub(crate) homes: HomeLayout,
-    pub(crate) at_rest: AtRest,
-}
-
-impl ClusterChoices {
-    pub(crate) const DEFAULT: Self = Self { homes: HomeLayout::OneGroup, at_rest: AtRest::Plain };
-}
-
-/// Like [`form`], with further choices.
-pub(crate) async fn form_with(
-    config: &Config,
-    options: FormOptions,
-    ClusterChoices { homes, at_rest }: ClusterChoices,
-) -> Result<Formed, NodeStartError> {
+/// Creates a cluster with the configured node as its first member.
+///
+/// # Errors
+/// [`NodeStartError`]. The call can safely be retried.
+pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, NodeStartError> {
+    let FormOptions { homes, at_rest, .. } = options;
     LostDataFolder::check(config).map_err(NodeStartError::Refused)?;
     let folder = DataFolder::lock(&config.node.data_dir)?;
     folder.check_vacant()?;
@@ -119,13 +104,13 @@ pub(crate) async fn form_with(
     System.fill(&mut salt);
     let password_phc = hash_password(&Secret::new(options.admin_password.to_string()), salt)
         .map_err(|weak| NodeStartError::Refused(weak.detail))?;
-    folder.write_at(identity, Level::NEWEST)?;
+    folder.write(identity, Level::NEWEST)?;
     let master = master_key(config, cluster)?;
     let authority = Authority::create(cluster, OffsetDateTime::now_utc())?;
     let disk_key = at_rest.key(&master);
     folder.write_new(identity, Level::NEWEST, disk_key.as_ref())?;
     let credentials = NodeCredentials::issue(&authority, PeerName { cluster, node: FIRST_NODE })?;
-    credentials.store_with(folder.path(), disk_key.is_some().then_some(&master))?;
+    credentials.store(folder.path(), disk_key.is_some().then_some(&master))?;
     let key = credentials.key_pair()?;
     let mut folders = DeviceFolders::load(folder.path())?;
     let devices = folders.of(&config.devices)?;
@@ -244,7 +229,7 @@ async fn begin(
         std::fs::remove_dir_all(&leftover)
             .map_err(crate::durable_file::FileError::at("remove", &leftover))?;
     }
-    let options = metadata_options(config, identity, true)?;
+    let options = metadata_options(config, identity, true, crate::encryption::node_key(config)?)?;
     let peers =
         NodePeers::new(Arc::new(NodeTls::new(credentials)?), Arc::new(AddressBook::default()));
     let metadata = Metadata::start(options, Arc::new(peers)).await?;

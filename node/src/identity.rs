@@ -306,25 +306,16 @@ impl DataFolder {
         Ok(())
     }
 
-    /// Writes the identity file durably.
+    /// Writes the identity file durably, and raises the folder's level to at least `level`.
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn write(&self, identity: StoredIdentity) -> Result<(), IdentityError> {
-        self.write_at(identity, Level::ONE)
-    }
-
-    /// Writes the identity file durably, and raises the folder's level to at least `level`.
-    pub(crate) fn write_at(
-        &self,
-        identity: StoredIdentity,
-        level: Level,
-    ) -> Result<(), IdentityError> {
+    pub fn write(&self, identity: StoredIdentity, level: Level) -> Result<(), IdentityError> {
         let _rewriting = self.rewriting.lock().unwrap_or_else(PoisonError::into_inner);
         self.store(identity, FolderNeeds::of(&self.path)?.at_least(level))
     }
 
-    /// Like [`DataFolder::write_at`] for a node that has never run, whose files will have this key.
+    /// Like [`DataFolder::write`] for a node that has never run, whose files will have this key.
     pub(crate) fn write_new(
         &self,
         identity: StoredIdentity,
@@ -386,7 +377,7 @@ impl DataFolder {
     pub fn record_run(&self, identity: StoredIdentity) -> Result<StoredIdentity, IdentityError> {
         let member = StoredIdentity { membership: MembershipStage::Member, ..identity };
         if member != identity {
-            self.write(member)?;
+            self.write(member, Level::ONE)?;
         }
         Ok(member)
     }
@@ -405,7 +396,7 @@ impl DataFolder {
             });
         }
         let booted = StoredIdentity { boot: BootNumber(found.boot.0 + 1), ..found };
-        self.write(booted)?;
+        self.write(booted, Level::ONE)?;
         Ok(booted)
     }
 
@@ -417,7 +408,7 @@ impl DataFolder {
     pub fn record_boot(&self, known: BootNumber) -> Result<(), IdentityError> {
         let found = require_member(&self.path)?;
         if found.boot < known {
-            self.write(StoredIdentity { boot: known, ..found })?;
+            self.write(StoredIdentity { boot: known, ..found }, Level::ONE)?;
         }
         Ok(())
     }

@@ -30,7 +30,7 @@ pub mod device_health;
 pub mod device_store;
 mod disks;
 pub mod durable_file;
-mod encryption;
+pub mod encryption;
 pub mod failpoints;
 mod first_format;
 mod folder_format;

@@ -32,6 +32,8 @@ pub enum SealPurpose {
     AuthorityKey,
     /// A datasource's key for chunk ids and, where it is encrypted, for its chunks.
     DatasourceKey,
+    /// The private key of an encrypted node's certificate.
+    NodeKey,
 }
 
 impl SealPurpose {
@@ -40,6 +42,7 @@ impl SealPurpose {
         match self {
             SealPurpose::AuthorityKey => "authority-key",
             SealPurpose::DatasourceKey => "datasource-key",
+            SealPurpose::NodeKey => "node-key",
         }
     }
 }
@@ -263,11 +266,6 @@ impl MasterKey {
     /// # Panics
     /// Never: a secret is far shorter than what AES-GCM can seal.
     pub fn seal(&self, purpose: SealPurpose, secret: &[u8]) -> Result<Vec<u8>, MasterKeyError> {
-        self.seal_as(purpose.label(), secret)
-    }
-
-    /// Like [`MasterKey::seal`], for a purpose that the released [`SealPurpose`] lacks.
-    pub(crate) fn seal_as(&self, label: &str, secret: &[u8]) -> Result<Vec<u8>, MasterKeyError> {
         let mut nonce = [0; NONCE_LEN];
         getrandom::fill(&mut nonce)?;
         let mut sealed = Vec::with_capacity(1 + NONCE_LEN + secret.len() + AES_256_GCM.tag_len());
@@ -276,7 +274,7 @@ impl MasterKey {
         let mut text = secret.to_vec();
         let tagged = self.cipher().seal_in_place_append_tag(
             Nonce::assume_unique_for_key(nonce),
-            self.bound_to(label),
+            self.bound_to(purpose.label()),
             &mut text,
         );
         tagged.expect("AES-GCM seals up to 64 GiB, far more than any secret");
@@ -293,15 +291,6 @@ impl MasterKey {
         purpose: SealPurpose,
         sealed: &[u8],
     ) -> Result<Zeroizing<Vec<u8>>, OpenSealError> {
-        self.open_as(purpose.label(), sealed)
-    }
-
-    /// Decrypts a secret that [`MasterKey::seal_as`] sealed under the same label.
-    pub(crate) fn open_as(
-        &self,
-        label: &str,
-        sealed: &[u8],
-    ) -> Result<Zeroizing<Vec<u8>>, OpenSealError> {
         let (version, rest) = sealed.split_first().ok_or(OpenSealError::Refused)?;
         if *version != SEAL_VERSION {
             return Err(OpenSealError::Version(*version));
@@ -310,7 +299,7 @@ impl MasterKey {
         let mut text = Zeroizing::new(text.to_vec());
         let opened = self.cipher().open_in_place(
             Nonce::assume_unique_for_key(*nonce),
-            self.bound_to(label),
+            self.bound_to(purpose.label()),
             &mut text,
         );
         let length = opened.map_err(|_no_reason_given| OpenSealError::Refused)?.len();

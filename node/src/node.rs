@@ -47,7 +47,7 @@ use tokio_util::sync::CancellationToken;
 use crate::admin_rpc::AdminService;
 use crate::backup::lost_data_folder::LostDataFolder;
 use crate::backup::unfinished_restore;
-use crate::config::{Config, LaterConfig, MemoryPlan};
+use crate::config::{Config, MemoryPlan};
 use crate::identity::{DataFolder, MembershipStage, StoredIdentity, require_member};
 use crate::join::secret::JoinSecret;
 use crate::known_nodes;
@@ -59,7 +59,7 @@ use crate::telemetry::{self, Metrics};
 use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeCredentials, NodeTls, PeerName, authority_file};
 pub use errors::{NodeStartError, RunError};
-use metadata::options_with_key;
+use metadata::metadata_options;
 pub(crate) use next_start::CANNOT_RESTART;
 pub(crate) use port::DEVICES_FAILED;
 use port::ReadinessTracker;
@@ -116,7 +116,6 @@ struct RpcTask {
 /// The identity, keys and other state that a node loads before it serves anything.
 struct NodeBase {
     config: Config,
-    later: LaterConfig,
     identity: StoredIdentity,
     folder: Arc<DataFolder>,
     master: MasterKey,
@@ -132,7 +131,7 @@ struct NodeBase {
 
 impl NodeBase {
     /// Loads the identity, master key and certificate, and checks that they belong together.
-    fn of(config: Config, later: LaterConfig) -> Result<Self, NodeStartError> {
+    fn of(config: Config) -> Result<Self, NodeStartError> {
         unfinished_restore::check(&config.node.data_dir).map_err(NodeStartError::Refused)?;
         LostDataFolder::check(&config).map_err(NodeStartError::Refused)?;
         // Check this first, so that an uninitialised node is not reported as missing its key.
@@ -152,7 +151,7 @@ impl NodeBase {
         }
         let identity = folder.begin_boot(master.cluster())?;
         device_records::record_boot(&records, identity.boot);
-        let credentials = NodeCredentials::load_with(folder.path(), sealing.as_ref())?;
+        let credentials = NodeCredentials::load(folder.path(), sealing.as_ref())?;
         let expected = PeerName { cluster: identity.cluster, node: identity.node };
         let name = credentials.name()?;
         if name != expected {
@@ -180,7 +179,6 @@ impl NodeBase {
         telemetry::record_start(identity.boot);
         Ok(Self {
             config,
-            later,
             identity,
             folder,
             master,
@@ -197,7 +195,7 @@ impl NodeBase {
     async fn start_metadata(&mut self) -> Result<Metadata, NodeStartError> {
         let first_start = self.identity.membership == MembershipStage::Joined;
         let key = self.disk_key.clone();
-        let mut options = options_with_key(&self.config, self.identity, first_start, key)?;
+        let mut options = metadata_options(&self.config, self.identity, first_start, key)?;
         let device_folders = device_records::folders(&self.config, self.identity);
         if first_call::may_be_pending(&device_folders()) {
             options.system_raft_id = Some(self.identity.system_raft_id);
@@ -232,22 +230,15 @@ impl Node {
     ///
     /// # Errors
     /// [`NodeStartError`]. Nothing is left running.
-    pub async fn start(config: Config) -> Result<Self, NodeStartError> {
-        Self::start_with(config, LaterConfig::default()).await
-    }
-
-    pub(crate) async fn start_with(
-        mut config: Config,
-        mut later: LaterConfig,
-    ) -> Result<Self, NodeStartError> {
+    pub async fn start(mut config: Config) -> Result<Self, NodeStartError> {
         // From here on, SIGHUP does not end the process, even if there is nothing to reload.
         let hangup = signal(SignalKind::hangup())
             .map_err(|error| NodeStartError::Refused(RunError::Signals(error).to_string()))?;
-        if let Some(shortage) = MemoryPlan::of_this_process().shortage(&config.memory, &later) {
+        if let Some(shortage) = MemoryPlan::of_this_process().shortage(&config.memory) {
             tracing::warn!("{shortage}");
         }
-        open_files::make_room_for(&mut config.limits, &mut later)?;
-        let mut base = NodeBase::of(config, later)?;
+        open_files::make_room_for(&mut config.limits)?;
+        let mut base = NodeBase::of(config)?;
         copy_check::refuse_copy(&base).await?;
         let api_tls = base.https.clone().map(ServedCertificate::server_config).transpose()?;
         let rpc_listener = listen("rpc.listen", base.config.rpc.listen).await?;

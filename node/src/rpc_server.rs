@@ -23,11 +23,12 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use skep_admission::Limit;
-use skep_api::budget::{Budget, id_of_network, network_of, subnet_of};
-use skep_api::server::{LogAllowance, receive_buffer};
-use skep_api::slots::Slots;
+use skep_admission::budget::{Budget, id_of_network, network_of, subnet_of};
+use skep_admission::fair_share::{ConnectionMeter, FairShares, StrangerWork};
+use skep_admission::log_allowance::LogAllowance;
+use skep_admission::slots::Slots;
+use skep_api::server::socket::receive_buffer;
 use skep_placement::ids::NodeId;
-use skep_raft::fair_share::{ConnectionMeter, FairShares, StrangerWork};
 use skep_raft::handle::Metadata;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;

@@ -25,11 +25,10 @@ pub(crate) mod workers;
 pub(crate) mod working_voters;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use skep_api::growth::StorageGrowth;
+use skep_api::ports::growth::StorageGrowth;
 use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus, Warning};
 use skep_api::service::bucket_findings;
 use skep_metadata::store::StateError;
@@ -414,9 +413,6 @@ fn warn_about_group(status: &mut ClusterStatus, row: &GroupStatus) {
         status.warnings.push(Warning::two_voters(row.id, &row.name));
     }
 }
-
-/// A shared [`StatusSource`].
-pub type SharedStatus = Arc<StatusSource>;
 
 #[cfg(test)]
 mod tests {

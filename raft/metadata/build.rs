@@ -53,12 +53,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".skep.meta.v1.UserRecord.connected")
         .boxed(".skep.meta.v1.VersionProperties.hold")
         .boxed(".skep.meta.v1.WorkspaceRecord.public_reading")
-        // `RemoveKey` was released with these traits. prost does not derive them for a message that
-        // contains a list of messages.
-        .message_attribute(".skep.meta.v1.RemoveKey", "#[derive(Eq, Hash)]")
-        .message_attribute(".skep.meta.v1.DatasourceRecord", "#[derive(Eq, Hash)]")
-        .message_attribute(".skep.meta.v1.Organisation", "#[derive(Eq, Hash)]")
-        .message_attribute(".skep.meta.v1.Restrictions", "#[derive(Eq, Hash)]")
         .compile_fds(descriptors)?;
     Ok(())
 }

@@ -13,6 +13,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::BoxFuture;
+use skep_admission::fair_share::FairShares;
 use skep_admission::out_of_line;
 use skep_metadata::level::Level;
 use skep_metadata::store::ReadState;
@@ -28,7 +29,6 @@ use crate::consensus::parts::allowances;
 use crate::consensus::placement::first_voters;
 use crate::consensus::requests::read::wait_until_fresh;
 use crate::errors::{ProposeError, QueryError};
-use crate::fair_share::FairShares;
 use crate::workers::{WorkerHandle, WorkerName, Workers};
 
 /// The datasource that `InitCluster` creates for the common files.

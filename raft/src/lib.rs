@@ -42,5 +42,3 @@ pub mod store;
 pub mod types;
 pub mod wire;
 pub mod workers;
-
-pub use skep_admission::fair_share;

@@ -2,7 +2,6 @@
 //! values.
 
 use metrics::{Unit, describe_counter, describe_gauge, describe_histogram};
-pub use skep_admission::metrics::REQUESTS_ENDED_TOTAL;
 
 /// Commands proposed by this process, by `group` and `result` (done, rejected, unavailable,
 /// unknown, busy, other).

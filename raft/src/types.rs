@@ -5,7 +5,6 @@
 //! [`crate::format::raft_types`], never by serde.
 
 use std::fmt;
-use std::path::PathBuf;
 
 use bytes::Bytes;
 use serde::de::{SeqAccess, Visitor};
@@ -139,12 +138,4 @@ impl fmt::Display for MemberNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "node {}", self.node_id)
     }
-}
-
-/// A snapshot as passed through openraft: a folder of files that is kept until the holder has used
-/// it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SnapshotFiles {
-    /// The folder that contains the snapshot's files.
-    pub dir: PathBuf,
 }

@@ -53,10 +53,10 @@ use futures_util::future::join_all;
 use harness::{
     Cluster, DATA, Settings, create_folder, has_folder, later, make_folder, soon, until,
 };
+use skep_admission::fair_share::{FairShares, Meter, PeerCall};
 use skep_metadata::wire::meta::v1::{Proposal, outcome};
 use skep_placement::ids::{GroupId, NodeId, RecordId};
 use skep_raft::errors::{ProposeError, QueryError};
-use skep_raft::fair_share::{FairShares, Meter, PeerCall};
 use skep_raft::options::Peers as _;
 use skep_raft::wire::raft::v1::metadata_client::MetadataClient;
 use skep_raft::wire::raft::v1::raft_client::RaftClient;

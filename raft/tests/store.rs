@@ -35,7 +35,7 @@ const KIND: GroupKind = GroupKind::Datasource(DatasourceId(1));
 #[test]
 fn rocksdb_behaves_like_the_memory_store() {
     let dir = tempfile::tempdir().unwrap();
-    let shared = RocksShared::new(RocksOptions::default()).unwrap();
+    let shared = RocksShared::new(RocksOptions::default(), None).unwrap();
     snapshot_stays(&RocksStore::open(&dir.path().join("a"), &shared).unwrap());
     scans(&RocksStore::open(&dir.path().join("b"), &shared).unwrap());
     let store = RocksStore::open(&dir.path().join("c"), &shared).unwrap();
@@ -55,7 +55,7 @@ proptest! {
         steps in proptest::collection::vec((step(), 0..3_u64), 1..40),
     ) {
         let dir = tempfile::tempdir().unwrap();
-        let shared = RocksShared::new(RocksOptions::default()).unwrap();
+        let shared = RocksShared::new(RocksOptions::default(), None).unwrap();
         let mut on_disk =
             Group::on(Box::new(RocksStore::open(dir.path(), &shared).unwrap()), KIND);
         let mut pair = Pair::new();
@@ -109,7 +109,7 @@ proptest! {
         parts in proptest::collection::vec((tree_key(), 0..3_u8, tree_key(), 0..3_u8), 1..40),
     ) {
         let dir = tempfile::tempdir().unwrap();
-        let shared = RocksShared::new(RocksOptions::default()).unwrap();
+        let shared = RocksShared::new(RocksOptions::default(), None).unwrap();
         let (on_disk, in_memory) =
             (RocksStore::open(dir.path(), &shared).unwrap(), MemoryStore::new());
         for (number, (key, value)) in changes.into_iter().enumerate() {
@@ -168,7 +168,7 @@ proptest! {
 #[test]
 fn checkpoints_and_reopened_stores_hold_everything() {
     let dir = tempfile::tempdir().unwrap();
-    let shared = RocksShared::new(RocksOptions::default()).unwrap();
+    let shared = RocksShared::new(RocksOptions::default(), None).unwrap();
     let (live, copy) = (dir.path().join("live"), dir.path().join("copy"));
     let store = RocksStore::open(&live, &shared).unwrap();
     let mut group = Group::on(Box::new(store.clone()), KIND);
@@ -199,7 +199,7 @@ proptest! {
         ),
     ) {
         let dir = tempfile::tempdir().unwrap();
-        let shared = RocksShared::new(RocksOptions::default()).unwrap();
+        let shared = RocksShared::new(RocksOptions::default(), None).unwrap();
         let mut on_disk = Group::on(
             Box::new(RocksStore::open(dir.path(), &shared).unwrap()),
             Group::datasource().kind,
@@ -217,7 +217,8 @@ proptest! {
 
 /// Returns a store with 60,000 rows, of which all but every 20,000th have been deleted.
 fn store_with_tombstones(dir: &std::path::Path) -> RocksStore {
-    let store = RocksStore::open(dir, &RocksShared::new(RocksOptions::default()).unwrap()).unwrap();
+    let store =
+        RocksStore::open(dir, &RocksShared::new(RocksOptions::default(), None).unwrap()).unwrap();
     let (mut puts, mut deletions) = (Changes::new(), Changes::new());
     for number in 1..60_000 {
         puts.put(Family::Tree, key_in_folder(number).into(), bytes::Bytes::new());

@@ -65,15 +65,8 @@ impl Credentials {
         token(text).map(Self::Bearer)
     }
 
-    /// Reads the web page's session cookie, ignoring all other headers. This is for plain HTTP: it
-    /// also accepts a cookie that a sibling host could have set.
-    #[must_use]
-    pub fn from_cookie(headers: &HeaderMap) -> Self {
-        Self::from_site_cookie(headers, CookieNaming::Plain)
-    }
-
     /// Reads the session cookie under the name that it has on this site.
-    pub(crate) fn from_site_cookie(headers: &HeaderMap, naming: CookieNaming) -> Self {
+    pub(crate) fn from_cookie(headers: &HeaderMap, naming: CookieNaming) -> Self {
         naming
             .read(headers, SESSION_COOKIE)
             .and_then(|value| token(&value))
@@ -161,10 +154,15 @@ mod tests {
     fn the_session_cookie_is_found_among_others() {
         let mut headers = HeaderMap::new();
         headers.insert(header::COOKIE, HeaderValue::from_static("a=b; skep_session=x.y; c=d"));
-        let Credentials::Bearer(found) = Credentials::from_cookie(&headers) else {
+        let Credentials::Bearer(found) =
+            Credentials::from_cookie(&headers, super::CookieNaming::Plain)
+        else {
             panic!("not found")
         };
         assert_eq!(found.expose(), "x.y");
-        assert!(matches!(Credentials::from_cookie(&HeaderMap::new()), Credentials::None));
+        assert!(matches!(
+            Credentials::from_cookie(&HeaderMap::new(), super::CookieNaming::Plain),
+            Credentials::None
+        ));
     }
 }

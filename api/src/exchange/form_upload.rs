@@ -26,6 +26,7 @@ use crate::limits;
 use crate::ports::{BodyError, ByteStream};
 use crate::secret::Secret;
 use crate::service::content::PutRequest;
+use crate::service::content::extras::PutExtras;
 use crate::service::files::tree::StatRequest;
 use crate::service::paths::user_path::UserPath;
 use crate::service::sharing::uploads::destination;
@@ -252,7 +253,13 @@ async fn store(
     let (sender, mut receiver) = mpsc::channel::<Result<Bytes, BodyError>>(PIECES_WAITING);
     let body: ByteStream = Box::pin(stream::poll_fn(move |context| receiver.poll_recv(context)));
     let context = caller.context().continued();
-    let writing = caller.service().put_file(proof, request, digests.verify(body), &context);
+    let writing = caller.service().put_file(
+        proof,
+        request,
+        PutExtras::default(),
+        digests.verify(body),
+        &context,
+    );
     let (put, ()) = tokio::join!(writing, pump(field, sender, ahead));
     put.map(|put| put.entry)
 }

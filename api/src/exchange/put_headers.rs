@@ -177,7 +177,7 @@ impl DescribedUpload {
         let (body, leftover) = buffers.open(body, remote, limits::UPLOAD_BUFFER_BYTES).await?;
         let body = screen.iter().fold(body, |body, screen| screen.apply(body));
         let (body, context) = (digests.verify(body), caller.context().continued());
-        let put = caller.service().put_file_with(proof, request, extras, body, &context).await;
+        let put = caller.service().put_file(proof, request, extras, body, &context).await;
         if put.is_err() {
             leftover.discard().await;
         }

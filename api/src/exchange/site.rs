@@ -62,7 +62,7 @@ impl Site {
 
     /// Returns the session that the browser has sent.
     pub(crate) fn session(&self, headers: &HeaderMap) -> Credentials {
-        Credentials::from_site_cookie(headers, self.cookies)
+        Credentials::from_cookie(headers, self.cookies)
     }
 
     /// Returns the `Set-Cookie` value that stores a session or, with `None`, removes it.

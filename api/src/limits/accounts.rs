@@ -11,8 +11,6 @@ pub const RIGHTS_CHANGES_AT_ONCE: u32 = 20;
 pub const SYSTEM_COMMAND_INTERVAL: Duration = Duration::from_millis(4);
 /// The time before its deadline at which such a command stops waiting for its turn.
 pub const SYSTEM_COMMAND_TIME: Duration = Duration::from_secs(1);
-/// A limit of release 0.1.0 that no longer applies. The address book lists all cells.
-pub const FOREIGN_CELLS_LISTED: usize = 64;
 /// The maximum number of workspace roots in which one request names paths.
 pub const ROOTS_NAMED_MAX: usize = 256;
 /// The longest time for which one query of a feed keeps those of other accounts waiting.

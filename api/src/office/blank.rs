@@ -16,6 +16,7 @@ use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::ByteStream;
 use crate::service::content::PutRequest;
+use crate::service::content::extras::PutExtras;
 use crate::service::files::tree::entry_id;
 use crate::service::paths::user_path::UserPath;
 
@@ -58,7 +59,10 @@ pub(crate) async fn create(caller: &Caller, sent: BlankRequest) -> Result<BlankC
     };
     let caller = document::uploader(caller, &path)?;
     let body: ByteStream = Box::pin(stream::iter([Ok(bytes)]));
-    let put = caller.service().put_file(caller.at(&path)?, request, body, caller.context()).await?;
+    let put = caller
+        .service()
+        .put_file(caller.at(&path)?, request, PutExtras::default(), body, caller.context())
+        .await?;
     Ok(BlankCreated { uuid: entry_id(&put.entry).to_string() })
 }
 

@@ -181,7 +181,6 @@ impl ClusterAction {
 /// The removal of a dead node that keeps the profiles until a successor has joined.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct NodeReplacement {
     /// The node's id or name.
     pub node: String,

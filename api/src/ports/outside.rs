@@ -20,7 +20,6 @@ use crate::{limits, metrics};
 
 /// The reason why an exchange has no result.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ExchangeFault {
     /// The client has panicked with this message.
     #[error("the server's answer could not be handled (panic: {0})")]
@@ -51,7 +50,6 @@ pub(crate) fn error_line(error: &dyn Display) -> String {
 
 /// A kind of outside server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum OutsideServer {
     /// An SMTP server, or the source of its access tokens.
     Mail,

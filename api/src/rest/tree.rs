@@ -23,6 +23,7 @@ use crate::ports::ByteStream;
 use crate::request::context::RequestContext;
 use crate::request::quirks::Quirk;
 use crate::service::content::PutRequest;
+use crate::service::content::extras::PutExtras;
 use crate::service::files::batch::Step;
 use crate::service::files::tree::{DeleteRequest, FolderRequest, StatRequest, same_entry};
 use crate::service::jobs::{JobKind, job_name};
@@ -285,15 +286,16 @@ async fn create_file(
         ..PutRequest::default()
     };
     let body: ByteStream = Box::pin(stream::iter([Ok(Bytes::from(contents))]));
-    let put =
-        caller.service().put_file(proof, request, body, context).await.map_err(|failure| {
-            match failure.code {
-                ErrorCode::PreconditionFailed => Failure::new(
-                    ErrorCode::AlreadyExists,
-                    format!("{path}: an entry with this name exists already"),
-                ),
-                _ => failure,
-            }
+    let put = caller
+        .service()
+        .put_file(proof, request, PutExtras::default(), body, context)
+        .await
+        .map_err(|failure| match failure.code {
+            ErrorCode::PreconditionFailed => Failure::new(
+                ErrorCode::AlreadyExists,
+                format!("{path}: an entry with this name exists already"),
+            ),
+            _ => failure,
         })?;
     Ok(entry_node(&put.entry, &place, true))
 }

@@ -93,7 +93,7 @@ impl ObjectWrite {
         request.expected_md5 = payload.request.expected_md5;
         extras.checksum = payload.extras.checksum;
         let put =
-            caller.service().put_file_with(proof, request, extras, payload.bytes, caller.context());
+            caller.service().put_file(proof, request, extras, payload.bytes, caller.context());
         Ok(put.await.map_err(S3Failure::of_write)?.entry)
     }
 }

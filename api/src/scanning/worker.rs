@@ -10,6 +10,7 @@ use skep_metadata::wire::meta::v1::{
     NewVerdict, PutVerdicts, ScanTarget, ScannerSettings, answer, query,
 };
 use skep_placement::ids::DatasourceId;
+use skep_raft::workers::WorkerName;
 use tokio::time::sleep;
 
 use super::{clamd, limits, not_scanned, note_fault, scan, store};
@@ -43,6 +44,7 @@ async fn follow_groups(service: &Service) {
     // A group is asked again only after it has applied another entry, or in another round.
     let mut settled_at = BTreeMap::new();
     let mut is_behind = false;
+    let worker = service.metadata().worker(WorkerName::Scanning);
     loop {
         if !std::mem::take(&mut is_behind) {
             sleep(limits::WORKER_INTERVAL).await;
@@ -51,7 +53,7 @@ async fn follow_groups(service: &Service) {
         for datasource in led_datasources(service).await {
             let applied = service.metadata().watch_applied(datasource.into());
             let state = (applied.map(|index| *index.borrow()), settings.round);
-            if settled_at.get(&datasource) == Some(&state) {
+            if worker.is_paused() || settled_at.get(&datasource) == Some(&state) {
                 continue;
             }
             match Box::pin(advance(service, &settings, datasource)).await {
@@ -60,7 +62,10 @@ async fn follow_groups(service: &Service) {
                     settled_at.insert(datasource, state);
                 }
                 Ok(Step::Idle) => {}
-                Err(failure) => tracing::debug!(%failure, "contents will be scanned later"),
+                Err(failure) => {
+                    tracing::debug!(%failure, "contents will be scanned later");
+                    worker.failed(failure);
+                }
             }
         }
     }
@@ -119,19 +124,28 @@ impl ScanBatch {
         settings: &ScannerSettings,
         datasource: DatasourceId,
     ) {
+        let worker = &service.metadata().worker(WorkerName::Scanning);
+        let mut queue = worker.queue_part(self.waiting.len());
+        let mut left = self.waiting.len();
         let mut scans = stream::iter(std::mem::take(&mut self.waiting))
             .map(|target| async move {
+                worker.admit(1).await;
+                let _busy = worker.busy();
                 let scanned = scan(service, settings, datasource, &target).await;
                 (target, scanned)
             })
             .buffer_unordered(limits::WORKER_SCANS_MAX);
         while let Some((target, scanned)) = scans.next().await {
+            left -= 1;
+            queue.set(left);
             match scanned {
                 Ok(verdict) => {
+                    worker.done(1);
                     self.verdicts.push(NewVerdict { target: Some(target), verdict: Some(verdict) });
                 }
                 Err(failure) => {
                     tracing::debug!(%failure, content = target.content, "a scan has failed");
+                    worker.failed(failure);
                     self.waiting.push(target);
                 }
             }

@@ -9,6 +9,7 @@ use skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
 
 use super::limits;
 use super::request::extension_of;
+use crate::converter::ConverterTask;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::Service;
 
@@ -71,7 +72,7 @@ impl TextSource {
     ) -> Result<String, Failure> {
         let body = service.read_as_cluster(datasource, self.range.clone()).await?;
         if let Some(conversion) = self.conversion {
-            let text = service.node().convert(conversion, body).await?;
+            let text = service.node().convert(ConverterTask::Convert(conversion), body).await?;
             return Ok(String::from_utf8_lossy(&text).into_owned());
         }
         let bytes: Vec<u8> = body.map_ok(Vec::from).try_concat().await?;

@@ -93,18 +93,7 @@ impl Service {
     /// # Errors
     /// Any [`ErrorCode`] except those specific to reads. After [`ErrorCode::Unknown`], the version
     /// may or may not exist.
-    pub async fn put_file(
-        &self,
-        proof: Authorized<WriteContent, Place>,
-        request: PutRequest,
-        body: ByteStream,
-        context: &RequestContext,
-    ) -> Result<PutResult, Failure> {
-        self.put_file_with(proof, request, PutExtras::default(), body, context).await
-    }
-
-    /// Like [`Service::put_file`], with the options that only some protocols have.
-    pub(crate) async fn put_file_with(
+    pub(crate) async fn put_file(
         &self,
         proof: Authorized<WriteContent, Place>,
         request: PutRequest,

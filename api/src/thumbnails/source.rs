@@ -37,11 +37,14 @@ pub(super) async fn scale(service: &Service, job: &ThumbnailJob) -> Result<Bytes
         return Ok(Bytes::new());
     }
     let Some(renderer) = renderer else {
-        return service.node().convert(Conversion::Thumbnail(pixels), source).await;
+        return service
+            .node()
+            .convert(ConverterTask::Convert(Conversion::Thumbnail(pixels)), source)
+            .await;
     };
     let program = renderer.program()?.to_owned();
     let task = ConverterTask::Render(Rendering { renderer, program, pixels, omitted_bytes });
-    service.node().run_converter(task, source).await
+    service.node().convert(task, source).await
 }
 
 /// Tries Skep's own decoder first, which needs no program and keeps the colour profile.
@@ -52,12 +55,12 @@ async fn scale_tiff(
 ) -> Result<Bytes, Failure> {
     let page = job.key.page.unwrap_or(1);
     let task = |program| ConverterTask::Tiff(TiffDrawing { page, pixels: job.key.pixels, program });
-    let mut result = service.node().run_converter(task(None), source).await?;
+    let mut result = service.node().convert(task(None), source).await?;
     let drawn = DrawnPage::of(&result);
     if drawn.picture.is_empty() && drawn.pages.is_none_or(|pages| page <= pages) {
         let program = Renderer::Tiff.program()?.to_owned();
         let source = read(service, job).await?;
-        result = service.node().run_converter(task(Some(program)), source).await?;
+        result = service.node().convert(task(Some(program)), source).await?;
     }
     Ok(if job.key.page.is_some() { result } else { DrawnPage::of(&result).picture })
 }

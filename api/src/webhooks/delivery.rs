@@ -8,6 +8,7 @@ use std::time::Duration;
 use skep_metadata::wire::meta::v1::webhook_command::What;
 use skep_metadata::wire::meta::v1::{Actor, WebhookProgress, WebhookRecord};
 use skep_placement::ids::GroupId;
+use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::time::{Instant, sleep};
 
 use super::feed::{FeedStretch, FolderFeed, WebhookFault};
@@ -25,6 +26,7 @@ use crate::service::people::identity::record_id;
 /// The state of a hook on the node that delivers it.
 pub(super) struct WebhookDelivery {
     app: App,
+    worker: WorkerHandle,
     record: WebhookRecord,
     progress: WebhookProgress,
     /// It is `None` unless it stands at the position of `progress`.
@@ -39,6 +41,7 @@ impl WebhookDelivery {
     pub(super) fn new(app: App, record: WebhookRecord) -> Self {
         let progress = record.progress.clone().unwrap_or_default();
         Self {
+            worker: app.service().metadata().worker(WorkerName::Webhooks),
             app,
             record,
             progress,
@@ -79,6 +82,13 @@ impl WebhookDelivery {
     }
 
     async fn deliver_next(&mut self) -> Result<(), WebhookFault> {
+        if self.worker.is_paused() {
+            self.feed = None;
+            sleep(limits::LOOK_INTERVAL).await;
+            return Ok(());
+        }
+        // Wait before the read, because the user's rights may end while a message waits.
+        self.worker.admit(0).await;
         let (feed, stretch) = self.read().await?;
         if let Some(message) = &stretch.message {
             // The worker is about to end this task if the hook is gone, or is another node's.
@@ -87,8 +97,13 @@ impl WebhookDelivery {
                 sleep(limits::LOOK_INTERVAL).await;
                 return Ok(());
             }
+            if !self.worker.try_admit(1) {
+                return Ok(());
+            }
+            let _busy = self.worker.busy();
             self.failed_end = Some(stretch.end);
             self.post(message).await?;
+            self.worker.done(1);
         }
         self.failed_end = None;
         self.progress.is_failing = false;
@@ -141,6 +156,7 @@ impl WebhookDelivery {
 
     fn note(&mut self, fault: &WebhookFault) {
         let error = fault.to_string();
+        self.worker.failed(&error);
         if self.progress.is_failing && self.progress.last_error == error {
             return;
         }

@@ -3,7 +3,7 @@
 use axum::body::Body;
 use http::Request;
 use serde_json::{Value, json};
-use skep_api::service::instant;
+use skep_api::service::paths::instant;
 
 use crate::harness::{Node, TestResponse, now_micros};
 use crate::people_fixtures::{Person, column, text_of};

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use skep_api::drain_estimate::DrainEstimate;
-use skep_api::growth::{StorageGrowth, UsageHistory};
+use skep_api::ports::drain_estimate::DrainEstimate;
+use skep_api::ports::growth::{StorageGrowth, UsageHistory};
+use skep_api::ports::protocols::ProtocolMeters;
+use skep_api::ports::tolerance::Tolerance;
 use skep_api::ports::{
     ClusterStatus, DatasourceStatus, DeviceStatus, GroupStatus, NodeSetup, NodeStatus, PoolStatus,
     TransferStatus, WorkerStatus,
 };
-use skep_api::protocols::ProtocolMeters;
-use skep_api::tolerance::Tolerance;
 use skep_raft::workers::WorkerName;
 
 use crate::harness::{FakePort, Node};

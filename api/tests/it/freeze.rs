@@ -4,6 +4,7 @@ use serde_json::json;
 use skep_metadata::wire::meta::v1::operator_command::What;
 use skep_metadata::wire::meta::v1::{ClusterCommand, Command, PauseWorker, SetFrozen, command};
 use skep_placement::ids::GroupId;
+use skep_raft::workers::{WorkerHandle, WorkerName};
 
 use crate::harness::Node;
 
@@ -12,6 +13,16 @@ const FILE: &str = "/dav/common-files/a";
 async fn operate(node: &Node, what: What) {
     let what = command::What::Cluster(ClusterCommand { what: Some(what.into()) });
     node.propose(GroupId::SYSTEM, Command { what: Some(what), ..Command::default() }).await;
+}
+
+impl Node {
+    /// Pauses or resumes a worker, and waits until it knows that.
+    pub(crate) async fn pause_worker(&self, name: WorkerName, paused: bool) -> WorkerHandle {
+        operate(self, What::PauseWorker(PauseWorker { worker: name.to_string(), paused })).await;
+        let worker = self.metadata.worker(name);
+        self.eventually("the new setting", async || worker.is_paused() == paused).await;
+        worker
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -58,11 +69,8 @@ async fn a_hand_over_of_frozen_files_changes_nothing() {
 async fn a_paused_thumbnail_worker_keeps_nobody_waiting() {
     let node = Node::start().await;
     node.dav("PUT", FILE, &[], "not an image").await;
-    let worker = node.metadata.worker(skep_raft::workers::WorkerName::Thumbnails);
     for (paused, status) in [(true, 409), (false, 400)] {
-        operate(&node, What::PauseWorker(PauseWorker { worker: "thumbnails".into(), paused }))
-            .await;
-        node.eventually("the new setting", async || worker.is_paused() == paused).await;
+        node.pause_worker(WorkerName::Thumbnails, paused).await;
         let answer = node.dav("GET", "/a/skep/thumbnail/common-files/a", &[], "").await;
         assert_eq!(answer.status, status);
     }

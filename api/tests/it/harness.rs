@@ -20,11 +20,11 @@ use ring::rand::SecureRandom;
 use serde_json::Value;
 use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::auth::password::hash_password;
-use skep_api::auth::secret::Secret;
 use skep_api::ports::{
     BodyError, ByteStream, ChunkIo, ContentWriteRequest, Proposal, Random, ReadRequest,
     UnnamedContent, WriteError, Written,
 };
+use skep_api::secret::Secret;
 use skep_api::server::routes;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{

@@ -5,8 +5,8 @@ use std::time::Duration;
 use axum::body::Body;
 use http::Request;
 use serde_json::{Value, json};
+use skep_admission::client_connection::ClientConnection;
 use skep_api::app::AppOptions;
-use skep_api::client_connection::ClientConnection;
 use skep_metadata::wire::meta::v1::{EntryPath, ListQuery, Query, answer, query};
 use tokio::time::Instant;
 

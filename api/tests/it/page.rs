@@ -44,7 +44,7 @@ async fn listings_and_recent_changes_span_pages() {
     assert_eq!(recent["Changes"].as_array().map(Vec::len), Some(1_103));
     assert_eq!(recent["IsComplete"], true);
     let stamp = recent["Changes"][0]["Stamp"].as_u64().expect("a stamp");
-    let then = format!("a?at={}", skep_api::service::instant::show(stamp));
+    let then = format!("a?at={}", skep_api::service::paths::instant::show(stamp));
     assert_eq!(listed(&node, &then).await, ["folder"]);
     assert_eq!(anonymous(&node, "/a/skep/list/common-files").await.status, 401);
     node.stop().await;

@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use skep_admission::budget::id_of_network;
+use skep_admission::fair_share::{ConnectionMeter, StrangerWork};
 use skep_api::app::AppOptions;
-use skep_api::budget::id_of_network;
 use skep_api::server::{Drained, ServerOptions, serve};
-use skep_raft::fair_share::{ConnectionMeter, StrangerWork};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;

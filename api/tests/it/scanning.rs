@@ -148,3 +148,23 @@ async fn unscannable_files_pass_unless_they_are_refused() {
     assert_eq!(node.read("common-files/later").await, Err(403));
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_paused_worker_leaves_the_scan_to_the_first_reader() {
+    let Some(clamd) = Clamd::finding(MARKER).await else { return };
+    let node = Node::start().await;
+    let worker = node.pause_worker(skep_raft::workers::WorkerName::Scanning, true).await;
+    node.scan_with(&clamd).await;
+    let task = node.start_worker();
+    for name in ["read", "unread"] {
+        node.write(&format!("common-files/{name}"), MARKER).await;
+    }
+    assert_eq!(node.read("common-files/read").await, Err(403));
+    node.wait_for_findings(1).await;
+    assert_eq!(worker.report().done, 0);
+    node.pause_worker(skep_raft::workers::WorkerName::Scanning, false).await;
+    node.wait_for_findings(2).await;
+    assert_eq!(worker.report().done, 1);
+    task.stop().await;
+    node.stop().await;
+}

@@ -3,7 +3,7 @@
 use proptest::prelude::{any, prop, prop_assert_eq};
 use proptest::test_runner::TestRunner;
 use serde_json::json;
-use skep_api::convert::text::{TextEncoding, TextExtent, decode_file};
+use skep_convert::text::{TextEncoding, TextExtent, decode_file};
 
 use crate::harness::Node;
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt;
 use skep_api::ports::{ProgressStatus, WorkerStatus};
 use skep_metadata::wire::meta::v1::WorkerSettings;
-use skep_raft::workers::{WorkerHandle, WorkerName, WorkerReport, Workers};
+use skep_raft::workers::{Progress, WorkerHandle, WorkerName, WorkerReport, Workers};
 
 fn set(workers: &Workers, settings: WorkerSettings) {
     workers.configure(&BTreeMap::from([("move".to_owned(), settings)]));
@@ -45,9 +45,8 @@ async fn concurrent_work_shares_one_limit() {
 fn the_progress_adds_up_moves_and_repairs() {
     let row = |name| {
         let worker = WorkerHandle::unregistered(name);
-        worker.set_remaining(1_000);
+        worker.set_progress(Progress { done_bytes: 0, total_bytes: 1_100 });
         worker.done(400);
-        worker.set_remaining(700);
         worker.failed("the disk is full");
         WorkerStatus::of(1, WorkerReport { rate_per_second: 50, ..worker.report() })
     };

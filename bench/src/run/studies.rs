@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use super::{list, supervised};
-use crate::cli::{LaterOptions, RunOptions};
+use crate::cli::RunOptions;
 use crate::fault::Fault;
 use crate::study::Study;
 use crate::{
@@ -13,57 +13,57 @@ use crate::{
 };
 
 /// Runs the study that the options ask for, or else the usual rows.
-pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode, Fault> {
-    if later.train {
+pub(crate) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
+    if options.train {
         return train(options);
     }
-    if let Some(delay) = later.delay.map(Duration::from_millis) {
+    if let Some(delay) = options.delay.map(Duration::from_millis) {
         let options = &with_few_rows(options, &delay::row_names());
         return conduct(options, delay::row_names(), async |rows| {
             delay::study(options, delay, rows).await
         });
     }
-    if let Some(programs) = &later.backup {
+    if let Some(programs) = &options.backup {
         let options = &with_few_rows(options, &backup::row_names());
         return conduct(options, backup::row_names(), async |rows| {
             backup::study(options, &programs.join("minio"), rows).await
         });
     }
-    if later.encryption {
+    if options.encryption {
         let options = &with_few_rows(options, &encryption::row_names());
         return conduct(options, encryption::row_names(), async |rows| {
             encryption::study(options, rows).await
         });
     }
-    if later.scanning {
+    if options.scanning {
         let options = &with_few_rows(options, &scanning::row_names());
         return conduct(options, scanning::row_names(), async |rows| {
             scanning::study(options, rows).await
         });
     }
-    if later.versioning {
+    if options.versioning {
         let options = &with_few_rows(options, &versioning::row_names());
         return conduct(options, versioning::row_names(), async |rows| {
             versioning::study(options, rows).await
         });
     }
-    if later.webhooks {
+    if options.webhooks {
         let options = &with_few_rows(options, &webhooks::row_names());
         return conduct(options, webhooks::row_names(), async |_| webhooks::study(options).await);
     }
-    if later.ageing {
+    if options.ageing {
         let options = &with_few_rows(options, &ageing::row_names());
         return conduct(options, ageing::row_names(), async |rows| {
             ageing::study(options, rows).await
         });
     }
-    if later.large {
+    if options.large {
         let options = &with_few_rows(options, &large::row_names());
         return conduct(options, large::row_names(), async |rows| {
-            large::study(options, later, rows).await
+            large::study(options, rows).await
         });
     }
-    if later.sockets {
+    if options.sockets {
         let options = &with_few_rows(options, &sockets::row_names());
         return conduct(options, sockets::row_names(), async |rows| {
             sockets::study(options, rows).await
@@ -83,7 +83,7 @@ pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode
             counts::study(options, rows).await
         });
     }
-    super::run(options)
+    super::run_rows(options)
 }
 
 fn train(options: &RunOptions) -> Result<ExitCode, Fault> {

@@ -16,13 +16,11 @@ pub(super) const NAME: &str = "Scaling";
 
 pub(super) fn study(figures: &ScaleFigures, failures: Vec<String>) -> Study {
     let tables = [aims, rates, uses, counts, idle, footprint, origins];
-    let mut record = json!(figures);
-    record["shapes"] = super::shape_sums::of(&figures.loads);
     Study {
         name: NAME,
         tables: tables.iter().map(|table| table(figures)).collect(),
         plot: plot(figures),
-        figures: record,
+        figures: json!(figures),
         failures,
     }
 }

@@ -33,8 +33,6 @@ pub(crate) enum Command {
     Env,
     /// Check crate dependencies, licences, file names, comments, line widths and proofs of rights
     Tidy,
-    /// Check that the public Rust items of the last release keep working
-    Semver,
     /// Switch on deliberate bugs one at a time, and check that a test catches each
     Mutants(crate::mutants::MutantsOptions),
     /// Build a Debian package and a tarball

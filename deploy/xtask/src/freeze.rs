@@ -15,9 +15,13 @@ use crate::fault::Fault;
 use crate::releases::{self, Release, create_empty, output_of, read, write};
 use crate::{output, packages, target, version};
 
-/// The records that go into the release's folder of fixtures.
-const FIXTURES: [&str; 6] =
-    ["api.txt", "calls.txt", "commands.txt", "configuration.txt", "metrics.txt", "cluster.tar.gz"];
+/// The lists of interfaces, which are kept only for the last release.
+const LISTS: [&str; 5] =
+    ["api.txt", "calls.txt", "commands.txt", "configuration.txt", "metrics.txt"];
+/// The stopped cluster, which is kept for every release.
+const CLUSTER: &str = "cluster.tar.gz";
+/// The intended breaks since the last release.
+const BREAKS: &str = "breaks.txt";
 /// The recorded fields of the state machine.
 const SCHEMA: &str = "stored.txt";
 const STATE_MACHINE_TESTS: &str = "raft/metadata/tests";
@@ -177,11 +181,26 @@ fn install(root: &Path, release: &Release, records: &Path) -> Result<(), Fault> 
     write(&log_path(root, release), &log)?;
     let folder = releases::fixtures(root).join(&release.name);
     fs::create_dir(&folder).map_err(|cause| Fault::at("create", &folder, cause))?;
-    for name in FIXTURES {
+    for name in LISTS.into_iter().chain([CLUSTER]) {
         let record = records.join(name);
         fs::copy(&record, folder.join(name)).map_err(|cause| Fault::at("copy", &record, cause))?;
     }
-    releases::append(root, release)
+    let previous = releases::all(root)?.pop();
+    releases::append(root, release)?;
+    previous.map_or(Ok(()), |previous| drop_lists(root, &previous))
+}
+
+/// Removes the lists of a release that is no longer the last one, and the breaks of them.
+fn drop_lists(root: &Path, release: &Release) -> Result<(), Fault> {
+    let fixtures = releases::fixtures(root);
+    for name in LISTS {
+        let list = fixtures.join(&release.name).join(name);
+        fs::remove_file(&list).map_err(|cause| Fault::at("remove", &list, cause))?;
+    }
+    let breaks = read(&fixtures.join(BREAKS))?;
+    let comments: String =
+        breaks.split_inclusive('\n').filter(|row| row.starts_with('#')).collect();
+    write(&fixtures.join(BREAKS), &comments)
 }
 
 fn log_path(root: &Path, release: &Release) -> PathBuf {
@@ -203,7 +222,7 @@ mod tests {
         create_empty(&root.join("raft/metadata/testscripts")).unwrap();
         write(&releases::fixtures(root).join("releases.txt"), "# A comment.\n").unwrap();
         let install_with = |name: &str, level, text: &str| {
-            for file in FIXTURES.into_iter().chain([SCHEMA, "level-7.log", "level-8.log"]) {
+            for file in LISTS.into_iter().chain([CLUSTER, SCHEMA, "level-7.log", "level-8.log"]) {
                 write(&records.join(file), text).unwrap();
             }
             let release =
@@ -224,7 +243,13 @@ mod tests {
         ] {
             assert_eq!(read(&root.join(file)).unwrap(), "first", "{file}");
         }
+        let fixtures = releases::fixtures(root);
+        write(&fixtures.join(BREAKS), "# A comment.\napi.txt | a | b\n").unwrap();
         install_with("1.1.0", 8, "first").unwrap();
+        assert_eq!(read(&fixtures.join(BREAKS)).unwrap(), "# A comment.\n");
+        let files = |name| fs::read_dir(fixtures.join(name)).unwrap().count();
+        assert_eq!((files("1.0.0"), files("1.1.0")), (1, 6));
+        assert!(fixtures.join("1.0.0").join(CLUSTER).exists());
         let levels: Vec<u32> = releases::all(root).unwrap().iter().map(|it| it.level).collect();
         assert_eq!(levels, [7, 8]);
     }

@@ -25,7 +25,6 @@ mod pgo;
 mod profile;
 mod releases;
 mod rocksdb;
-mod semver;
 mod source_text;
 mod sudo;
 mod target;
@@ -52,7 +51,6 @@ fn main() -> ExitCode {
         Command::Chaos { arguments } => chaos::run(&arguments),
         Command::Env => target::print_variables(),
         Command::Tidy => tidy::run(),
-        Command::Semver => semver::run(),
         Command::Bench(options) => bench::run(&options),
         Command::Instructions(options) => instructions::run(&options),
     };

@@ -15,7 +15,6 @@ use crate::duration_text::duration;
 use crate::fault::Fault;
 use crate::instructions::{self, InstructionCheck};
 use crate::profile::Profile;
-use crate::semver::{self, SemverCheck};
 use crate::{output, packages, rocksdb, target, tidy};
 use counts::TestCounts;
 use std::fs;
@@ -138,17 +137,6 @@ fn run_step(
                 StepStatus::of(broken == 0)
             }
             Ok(InstructionCheck::Skipped(why)) => {
-                counts.skipped = 1;
-                StepStatus::Skipped(why)
-            }
-            Err(fault) => StepStatus::of(report_error(&fault)),
-        },
-        StepAction::Semver => match semver::check() {
-            Ok(SemverCheck::Compared { held, broken }) => {
-                counts = TestCounts { passed: held, failed: broken, skipped: 0 };
-                StepStatus::of(broken == 0)
-            }
-            Ok(SemverCheck::Skipped(why)) => {
                 counts.skipped = 1;
                 StepStatus::Skipped(why)
             }

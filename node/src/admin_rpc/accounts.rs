@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use skep_api::auth::secret::Secret;
 use skep_api::auth::token::access_key_hash;
-use skep_api::service::identity::{PasswordReset, UserChange, UserRequest};
-use skep_api::service::sessions::{NewToken, TokenRequest};
+use skep_api::secret::Secret;
+use skep_api::service::people::identity::{PasswordReset, UserChange, UserRequest};
+use skep_api::service::sign_in::sessions::{NewToken, TokenRequest};
 use skep_api::service::{KeyPairOwner, KeySetup, set_up_key};
 use skep_placement::ids::RecordId;
 use tonic::Status;
@@ -150,10 +150,12 @@ impl AdminParts {
         mut request: CreateTokenRequest,
     ) -> Result<CreateTokenReply, Status> {
         if let Some(sent) = request.setup.take() {
-            let mut setup = KeySetup::default();
-            setup.login = sent.login;
-            setup.chosen = sent.access_key.map(|key| (key, Secret::new(sent.secret)));
-            setup.bucket = sent.bucket;
+            let mut setup = KeySetup {
+                login: sent.login,
+                chosen: sent.access_key.map(|key| (key, Secret::new(sent.secret))),
+                bucket: sent.bucket,
+                ..KeySetup::default()
+            };
             if let Some(limits) = sent.limits {
                 setup.login = limits.login;
                 setup.prefix = limits.prefix;

@@ -13,7 +13,7 @@ use super::wire::{
     DebugCheckReply, DebugCheckRequest, DebugLogReply, DebugLogRequest, DebugSegmentReply,
     DebugSegmentRequest, LogFile, Replica, Segment, SegmentRecord,
 };
-use crate::device_store::{InspectedRecord, RecordKind, inspect_with_key};
+use crate::device_store::{InspectedRecord, RecordKind, inspect_segment};
 
 const RECORDS_DEFAULT: u32 = 1_000;
 const RECORDS_MAX: u32 = 100_000;
@@ -177,7 +177,7 @@ fn records(
 ) -> Result<(Vec<SegmentRecord>, bool), Status> {
     let limit = if limit == 0 { RECORDS_DEFAULT } else { limit.min(RECORDS_MAX) };
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-    let inspection = inspect_with_key(path, key).map_err(|error| unreadable(path, &error))?;
+    let inspection = inspect_segment(path, key).map_err(|error| unreadable(path, &error))?;
     let more = inspection.records.len() > limit;
     Ok((inspection.records.iter().take(limit).map(record_row).collect(), more))
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use skep_api::app::App;
-use skep_api::peer_requests::PeerRequest;
+use skep_api::ports::peer_requests::PeerRequest;
 use skep_placement::ids::NodeId;
 use skep_raft::options::Peers;
 use tonic::{Request, Status};

@@ -18,7 +18,7 @@ impl AdminParts {
         let rest = http::Request::builder()
             .method(request.method.as_str())
             .uri(request.path)
-            .header(skep_api::request_context::REQUEST_ID_HEADER, &*call.context.request_id)
+            .header(skep_api::request::context::REQUEST_ID_HEADER, &*call.context.request_id)
             .extension(std::net::SocketAddr::new(call.context.remote, 0))
             .body(request.body)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;

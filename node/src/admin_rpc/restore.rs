@@ -1,9 +1,9 @@
 //! Admin calls that restore files and folders to an earlier point in time.
 
 use bytes::Bytes;
-use skep_api::service::instant;
-use skep_api::service::restore::RestorePoint;
-use skep_api::service::restore::operator::{OperatorRestore, RestoreOutcome};
+use skep_api::service::history::restore::RestorePoint;
+use skep_api::service::history::restore::operator::{OperatorRestore, RestoreOutcome};
+use skep_api::service::paths::instant;
 use skep_metadata::wire::meta::v1::JobState;
 use skep_placement::ids::RecordId;
 use tonic::Status;

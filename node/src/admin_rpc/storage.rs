@@ -1,7 +1,7 @@
 //! Admin calls for datasources and versioning policies.
 
 use skep_api::ports::NewDatasource;
-use skep_api::service::datasources::DatasourceChange;
+use skep_api::service::cluster::datasources::DatasourceChange;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::DatasourceId;
 use skep_placement::profile::Code;

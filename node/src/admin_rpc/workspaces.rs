@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::service::identity::WorkspaceGrant;
+use skep_api::service::people::identity::WorkspaceGrant;
 use skep_api::service::workspaces::{WorkspaceChange, WorkspaceRequest};
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1 as meta;

@@ -21,7 +21,7 @@ use crate::durable_file::FileError;
 use crate::encryption;
 use crate::identity::{DataFolder, StoredIdentity, require_member};
 use crate::node::device_records;
-use crate::node::metadata::{METADATA_FOLDER, options_with_key};
+use crate::node::metadata::{METADATA_FOLDER, metadata_options};
 
 /// The folder in the backup that stands in for a lost data folder.
 const SCRATCH_FOLDER: &str = "scratch";
@@ -123,7 +123,7 @@ fn sources(
         // The data folder must stay empty for the restore.
         scratch.clone_into(&mut used.node.data_dir);
     }
-    let mut options = options_with_key(&used, identity, false, key)?;
+    let mut options = metadata_options(&used, identity, false, key)?;
     options.device_folders = Some(device_records::folders(config, identity));
     let warning = if is_lost {
         Some(ONLY_SPARES)

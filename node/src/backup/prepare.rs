@@ -182,7 +182,7 @@ async fn write_inventory(
             continue;
         }
         let options = DeviceOptions::new(device.path.clone(), *identity, indexes.clone());
-        let store = DeviceStore::open_with_key(options, key.cloned())?;
+        let store = DeviceStore::open(options, key.cloned())?;
         let mut page = store.list_all(None)?;
         while let Some(last) = page.last() {
             let shards = page.iter().map(header_to_wire).collect();
@@ -204,7 +204,7 @@ fn write_data_folder(
 ) -> Result<(), BackupError> {
     durable_file::write(&folder.path().join(MARK), &[], MODE_PLAIN)?;
     let name = PeerName { cluster: identity.cluster, node: identity.node };
-    NodeCredentials::issue(authority, name)?.store_with(folder.path(), sealing)?;
+    NodeCredentials::issue(authority, name)?.store(folder.path(), sealing)?;
     let mut list = DeviceFolders::load(folder.path())?;
     for (device, found) in devices {
         list.of(std::slice::from_ref(*device))?;

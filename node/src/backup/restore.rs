@@ -27,7 +27,7 @@ use crate::clock::System;
 use crate::config::Config;
 use crate::durable_file::{self, FileError};
 use crate::identity::{DataFolder, MembershipStage};
-use crate::node::metadata::{METADATA_FOLDER, options_with_key};
+use crate::node::metadata::{METADATA_FOLDER, metadata_options};
 
 const SCRATCH_FOLDER: &str = "restoring";
 
@@ -65,7 +65,7 @@ impl StagedRestore {
         let identity = identity.ok_or(BackupError::NotPrepared)?;
         let scratch = SnapshotFolder::new(folder.path().join(SCRATCH_FOLDER));
         remove_folder(scratch.path())?;
-        let mut options = options_with_key(config, identity, true, key)?;
+        let mut options = metadata_options(config, identity, true, key)?;
         options.data_dir = scratch.path().join(METADATA_FOLDER);
         durable_file::create_folder(&options.data_dir)?;
         let found =

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use skep_admission::Limit;
-use skep_api::budget::{Budget, BudgetPermit};
+use skep_admission::budget::{Budget, BudgetPermit};
 use skep_api::ports::WriteError;
 use skep_heap::uncounted;
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;

@@ -72,7 +72,7 @@ impl Admin {
         LostDataFolder::check(config).map_err(CliError::failed)?;
         let identity = require_member(&config.node.data_dir)?;
         let sealing = crate::encryption::unlock_node(config)?;
-        let stored = NodeCredentials::load_with(&config.node.data_dir, sealing.as_ref())?;
+        let stored = NodeCredentials::load(&config.node.data_dir, sealing.as_ref())?;
         let valid = authority_file::valid_credentials(config, &stored);
         let tls = Arc::new(NodeTls::new(valid.as_ref().unwrap_or(&stored))?);
         let expected =

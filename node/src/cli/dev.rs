@@ -7,9 +7,9 @@ use zeroize::Zeroizing;
 
 use super::errors::CliError;
 use super::{block_on, output};
-use crate::dev::{DevOptions, run_with};
+use crate::dev::{self, DevOptions};
 use crate::encryption::AtRest;
-use crate::form::{ClusterChoices, HomeLayout};
+use crate::form::HomeLayout;
 
 const AFTER_HELP: &str = "\
 The nodes serve clients on ports P, P+1, and so on. Once all are ready, DIR/cluster.json lists
@@ -115,13 +115,13 @@ pub(super) fn run(arguments: &DevArguments) -> Result<(), CliError> {
         profile: arguments.profile.clone(),
         collect_after_seconds: arguments.collect_after,
         rebuild_after_seconds: arguments.rebuild_after,
+        homes: if arguments.spread { HomeLayout::Spread } else { HomeLayout::OneGroup },
+        at_rest: AtRest::encrypted_if(arguments.encrypt),
     };
-    let homes = if arguments.spread { HomeLayout::Spread } else { HomeLayout::OneGroup };
-    let choices = ClusterChoices { homes, at_rest: AtRest::encrypted_if(arguments.encrypt) };
     // This must run on the main thread, because the kernel terminates the nodes when the thread
     // that spawned them exits.
     block_on(async {
-        run_with(&options, choices, &|text| output::line(text))
+        dev::run(&options, &|text| output::line(text))
             .await
             .map_err(|error| CliError::failed(error.to_string()))
     })

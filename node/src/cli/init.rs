@@ -10,7 +10,7 @@ use super::errors::CliError;
 use super::{ConfigSource, block_on, output};
 use crate::durable_file;
 use crate::encryption::AtRest;
-use crate::form::{ClusterChoices, FormOptions, Formed, HomeLayout, form_with};
+use crate::form::{FormOptions, Formed, HomeLayout, form};
 use crate::password;
 
 const AFTER_HELP: &str = "\
@@ -97,13 +97,14 @@ pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
         ProfileChoice::Auto => None,
         ProfileChoice::Fixed(profile) => Some(profile),
     };
-    let options = FormOptions { admin_password: admin_password.clone(), profile };
-    let homes = if arguments.spread { HomeLayout::Spread } else { HomeLayout::OneGroup };
-    let choices = ClusterChoices { homes, at_rest: AtRest::encrypted_if(arguments.encrypt) };
+    let options = FormOptions {
+        admin_password: admin_password.clone(),
+        profile,
+        homes: if arguments.spread { HomeLayout::Spread } else { HomeLayout::OneGroup },
+        at_rest: AtRest::encrypted_if(arguments.encrypt),
+    };
     let formed = block_on(async {
-        form_with(&config, options, choices)
-            .await
-            .map_err(|error| CliError::failed(error.to_string()))
+        form(&config, options).await.map_err(|error| CliError::failed(error.to_string()))
     })?;
     print_summary(&formed, &config.file, generated.then_some(admin_password.as_str()));
     if arguments.encrypt {

@@ -81,7 +81,7 @@ fn run_node(arguments: &RunArguments) -> Result<(), CliError> {
     {
         source.set.extend(value.iter().map(|value| (key.to_owned(), value.clone())));
     }
-    let (config, later) = Config::load_whole(&source.config, &Overrides::from_process(source.set))?;
+    let config = Config::load(&source.config, &Overrides::from_process(source.set))?;
     crate::telemetry::log_queue::start()
         .map_err(|error| CliError::failed(format!("cannot start the log's thread: {error}")))?;
     crate::telemetry::init_logging(&config.log)
@@ -95,7 +95,7 @@ fn run_node(arguments: &RunArguments) -> Result<(), CliError> {
         .map_err(|error| CliError::failed(format!("cannot start the async runtime: {error}")))?;
     runtime.block_on(async {
         loop {
-            let node = Node::start_with(config.clone(), later)
+            let node = Node::start(config.clone())
                 .await
                 .map_err(|error| CliError::failed(error.to_string()))?;
             match node.run_until_signal().await {

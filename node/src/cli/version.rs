@@ -13,7 +13,7 @@ pub(super) struct VersionArguments {}
 pub(super) fn run(_arguments: &VersionArguments) -> Result<(), CliError> {
     output::line(concat!("skep ", env!("CARGO_PKG_VERSION")));
     output::line(concat!("build: ", env!("SKEP_PROFILE")));
-    output::line(if skep_api::page::is_built() { "web: included" } else { "web: none" });
+    output::line(if skep_api::pages::page::is_built() { "web: included" } else { "web: none" });
     output::line(format!("level: {}", skep_metadata::level::Level::NEWEST));
     Ok(())
 }

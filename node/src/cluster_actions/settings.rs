@@ -2,6 +2,7 @@
 
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::PreparedAction;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{self as meta, operator_command::What};
 use skep_placement::ids::DatasourceId;
 use skep_raft::workers::{WorkUnit, WorkerName};
@@ -44,6 +45,19 @@ impl ActionRequest<'_> {
         };
         let message = format!("datasource {name} is spread: {effect}");
         Ok(prepared(self.view.spread_command(datasource)?, message))
+    }
+
+    /// Refuses to restrain a worker that would continue on the nodes of the previous release.
+    pub(super) fn check_obeys(&self, worker: &str) -> Result<(), Failure> {
+        let is_new = matches!(parse(worker)?, WorkerName::Scanning | WorkerName::Webhooks);
+        if is_new && self.view.level()? < Level::FIVE {
+            let why = format!(
+                "the worker {worker} obeys pauses and limits only after the upgrade; `skep \
+                 upgrade status` shows what is left"
+            );
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+        Ok(())
     }
 
     pub(super) fn datasource(&self, name: &str) -> Result<meta::DatasourceRecord, Failure> {

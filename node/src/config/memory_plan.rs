@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use super::source::Source;
-use super::{LaterConfig, MemoryConfig, machine_memory};
+use super::{MemoryConfig, machine_memory};
 
 const MIB: u64 = 1 << 20;
 /// Below this memory, unset sizes shrink in proportion.
@@ -57,9 +57,9 @@ impl MemoryPlan {
     }
 
     /// Returns a warning with the next step if the node does not fit into the memory.
-    pub(crate) fn shortage(self, memory: &MemoryConfig, later: &LaterConfig) -> Option<String> {
+    pub(crate) fn shortage(self, memory: &MemoryConfig) -> Option<String> {
         let with_network_buffers = memory.budget_bytes / 2 * 3;
-        let caches = memory.block_cache_bytes + later.index_cache_bytes as u64;
+        let caches = memory.block_cache_bytes + memory.index_cache_bytes;
         let sizes_mib = (with_network_buffers + caches + memory.write_buffer_bytes) / MIB;
         let usable_mib = self.usable_mib;
         let advice = if usable_mib < NODE_MIB_MIN {
@@ -81,15 +81,14 @@ impl MemoryPlan {
         // Each group bounds its own buffers, so this is only filled if many are busy.
         let buffer_mib = self.cache_mib(64).min(WRITE_BUFFER_MIB_MAX);
         let buffer = source.number("memory.write_buffer_mib", 8..=65_536, buffer_mib);
+        let index_cache =
+            source.number("memory.index_cache_mib", 8..=1_048_576, self.cache_mib(64));
         MemoryConfig {
             budget_bytes: MIB * budget,
             block_cache_bytes: MIB * cache,
             write_buffer_bytes: MIB * buffer,
+            index_cache_bytes: MIB * index_cache,
         }
-    }
-
-    pub(super) fn read_index_cache_bytes(self, source: &mut Source) -> u64 {
-        MIB * source.number("memory.index_cache_mib", 8..=1_048_576, self.cache_mib(64))
     }
 
     fn buffer_mib(self, default_mib: u64) -> u64 {
@@ -111,12 +110,11 @@ mod tests {
     use super::super::{Overrides, example};
     use super::*;
 
-    fn sizes(plan: MemoryPlan, text: &str) -> (MemoryConfig, LaterConfig) {
+    fn sizes(plan: MemoryPlan, text: &str) -> MemoryConfig {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
         let mut source = Source::gather(file.path(), &Overrides::default());
-        let index_cache_bytes = usize::try_from(plan.read_index_cache_bytes(&mut source)).unwrap();
-        (plan.read(&mut source), LaterConfig { index_cache_bytes, ..LaterConfig::default() })
+        plan.read(&mut source)
     }
 
     #[test]
@@ -131,18 +129,18 @@ mod tests {
             (65_536, [192, 2048, 512, 1024, 512], 3),
         ] {
             let plan = MemoryPlan { usable_mib };
-            let (memory, later) = sizes(plan, &example());
+            let memory = sizes(plan, &example());
             let found = [
                 memory.budget_bytes,
                 memory.block_cache_bytes,
                 memory.write_buffer_bytes,
-                later.index_cache_bytes as u64,
+                memory.index_cache_bytes,
                 plan.converter_bytes(),
             ];
             assert_eq!(found.map(|bytes| bytes / MIB), expected_mib);
             assert_eq!(plan.converters(), converters);
             assert_eq!(plan.has_small_converters(), usable_mib < 1024);
-            assert_eq!(plan.shortage(&memory, &later), None);
+            assert_eq!(plan.shortage(&memory), None);
         }
     }
 
@@ -153,9 +151,9 @@ mod tests {
             .fold(example(), |text, key| text.replace(&format!("#{key}"), key));
         for (usable_mib, advice) in [(100, "at least 512 MiB"), (512, "which take 544 MiB")] {
             let plan = MemoryPlan { usable_mib };
-            let (memory, later) = sizes(plan, &all_set);
-            assert_eq!(memory, sizes(MemoryPlan { usable_mib: 4096 }, &example()).0);
-            assert!(plan.shortage(&memory, &later).unwrap().contains(advice));
+            let memory = sizes(plan, &all_set);
+            assert_eq!(memory, sizes(MemoryPlan { usable_mib: 4096 }, &example()));
+            assert!(plan.shortage(&memory).unwrap().contains(advice));
         }
     }
 }

@@ -9,8 +9,8 @@ use skep_placement::ids::NodeId;
 use super::source::{Fault, Faults, Overrides, Source};
 use super::values::{host_port, name, network, node_name, socket, web_origin, web_url};
 use super::{
-    ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LaterConfig, LimitsConfig,
-    MemoryPlan, NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
+    ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LimitsConfig, MemoryPlan,
+    NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
 };
 use crate::telemetry::{LogFormat, LoggingOptions, check_filter};
 
@@ -18,7 +18,7 @@ const MIB: u64 = 1 << 20;
 const DEVICES_MAX: usize = 64;
 
 /// Reads the whole configuration and reports all of its errors together.
-pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<(Config, LaterConfig), Faults> {
+pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults> {
     let mut source = Source::gather(file, overrides);
     let unreadable = !source.faults.is_empty() && source.values.is_empty();
     let node = node(&mut source);
@@ -35,7 +35,6 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<(Config, LaterC
         Duration::from_secs(source.number("scrub.period_seconds", 2..=31_536_000, 2_592_000));
     let log = log(&mut source);
     let limits = limits(&mut source);
-    let later = later(&mut source);
     if let Some(node) = &node {
         check_folders(&mut source, node, &devices);
     }
@@ -45,24 +44,21 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<(Config, LaterC
         source.faults.truncate(1);
     }
     match (node, api, rpc) {
-        (Some(node), Some(api), Some(rpc)) if source.faults.is_empty() => Ok((
-            Config {
-                file: source.file,
-                node,
-                api,
-                rpc,
-                metrics_listen,
-                devices,
-                raft,
-                memory,
-                collection,
-                healing_grace,
-                scrub_period,
-                log,
-                limits,
-            },
-            later,
-        )),
+        (Some(node), Some(api), Some(rpc)) if source.faults.is_empty() => Ok(Config {
+            file: source.file,
+            node,
+            api,
+            rpc,
+            metrics_listen,
+            devices,
+            raft,
+            memory,
+            collection,
+            healing_grace,
+            scrub_period,
+            log,
+            limits,
+        }),
         _incomplete => Err(Faults(std::mem::take(&mut source.faults))),
     }
 }
@@ -252,18 +248,11 @@ fn log(source: &mut Source) -> LoggingOptions {
     }
 }
 
-fn later(source: &mut Source) -> LaterConfig {
-    let feeds = source.number("limits.feeds_max", 16..=1_000_000, 1024);
-    let index_cache = MemoryPlan::of_this_process().read_index_cache_bytes(source);
-    LaterConfig {
-        feeds_max: usize::try_from(feeds).expect("a million fits"),
-        index_cache_bytes: usize::try_from(index_cache).unwrap_or(usize::MAX),
-    }
-}
-
 fn limits(source: &mut Source) -> LimitsConfig {
     let connections = source.number("limits.connections_max", 16..=1_000_000, 4096);
+    let feeds = source.number("limits.feeds_max", 16..=1_000_000, 1024);
     LimitsConfig {
+        feeds_max: usize::try_from(feeds).expect("a million fits"),
         connections_max: usize::try_from(connections).expect("a million fits"),
         drain: Duration::from_secs(source.number("limits.drain_seconds", 1..=3600, 20)),
         drain_notice: Duration::from_millis(source.number(

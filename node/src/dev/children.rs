@@ -9,11 +9,11 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
-use super::DevError;
 use super::plan::{DevPlan, NodePlan};
+use super::{DevError, DevOptions};
 use crate::durable_file::{self, FileError, MODE_SECRET};
 use crate::encryption::AtRest;
-use crate::form::{ClusterChoices, HomeLayout};
+use crate::form::HomeLayout;
 
 /// Prefixes of the environment variables that would contradict the cluster's plan.
 const PLANNED_SETTINGS: [&str; 7] = [
@@ -193,7 +193,7 @@ fn skep(arguments: &[&str]) -> Result<Command, DevError> {
 pub(super) async fn init(
     node: &NodePlan,
     plan: &DevPlan,
-    choices: ClusterChoices,
+    options: &DevOptions,
 ) -> Result<(), DevError> {
     let password_file = node.config_file.with_file_name("admin-password");
     durable_file::write(&password_file, plan.admin_password.as_bytes(), MODE_SECRET)?;
@@ -203,8 +203,8 @@ pub(super) async fn init(
         .arg("--admin-password-file")
         .arg(&password_file)
         .args(["--profile", &plan.profile])
-        .args((choices.at_rest == AtRest::Encrypted).then_some("--encrypt"))
-        .args((choices.homes == HomeLayout::Spread).then_some("--spread"));
+        .args((options.at_rest == AtRest::Encrypted).then_some("--encrypt"))
+        .args((options.homes == HomeLayout::Spread).then_some("--spread"));
     let done = finish(&node.name, command).await;
     std::fs::remove_file(&password_file).map_err(FileError::at("remove", &password_file))?;
     done.map(|_said| ())

@@ -248,6 +248,8 @@ fn free_port(taken: &[NodePlan]) -> Result<u16, DevError> {
 mod tests {
     use super::*;
     use crate::config::{Config, Overrides};
+    use crate::encryption::AtRest;
+    use crate::form::HomeLayout;
 
     fn options(dir: &Path) -> DevOptions {
         DevOptions {
@@ -260,6 +262,8 @@ mod tests {
             profile: "auto".to_owned(),
             collect_after_seconds: Some(2),
             rebuild_after_seconds: Some(5),
+            homes: HomeLayout::OneGroup,
+            at_rest: AtRest::Plain,
         }
     }
 

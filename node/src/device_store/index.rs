@@ -16,7 +16,7 @@ use std::ops::Bound;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use skep_placement::ids::{InstanceId, PgId};
+use skep_placement::ids::InstanceId;
 
 use super::errors::IndexError;
 use super::identity::DeviceIdentity;
@@ -162,26 +162,6 @@ impl ShardIndex {
             .iter()
             .map(|(key, value)| entry::decode_pair(key, value).ok_or(IndexError::Damaged))
             .collect()
-    }
-
-    /// Lists the shards of a placement group that follow `after`, in key order.
-    pub(super) fn list(
-        &self,
-        pg: PgId,
-        after: Option<ShardKey>,
-        limit: usize,
-    ) -> Result<Vec<ShardHeader>, IndexError> {
-        let start = entry::group_start(pg);
-        let end = entry::group_end(pg);
-        let after = after.map(|key| entry::group_key(pg, key));
-        let from = after.as_deref().map_or(Bound::Included(start.as_slice()), Bound::Excluded);
-        let mut found = Vec::new();
-        for (key, _empty) in self.backend.scan(from, &end, limit)? {
-            let key = entry::decode_group_key(&key).ok_or(IndexError::Damaged)?;
-            // A shard deleted since the scan is not listed.
-            found.extend(self.get(key)?.map(|entry| entry.header));
-        }
-        Ok(found)
     }
 
     /// Atomically writes the changes and, if given, the positions up to which the index is

@@ -38,17 +38,12 @@ pub struct SegmentInspection {
     pub has_unreadable_part: bool,
 }
 
-/// Reads a segment file and checks every byte of it, except encrypted payloads.
+/// Reads a segment file and checks every byte of it, except payloads that `key` cannot decrypt.
 ///
 /// # Errors
 /// [`RecordFault::Io`] if the file can't be opened, [`RecordFault::Segment`] if both of its headers
 /// are damaged.
-pub fn inspect_segment(path: &Path) -> Result<SegmentInspection, RecordFault> {
-    inspect_with_key(path, None)
-}
-
-/// Like [`inspect_segment`], but also checks the payloads that `key` decrypts.
-pub(crate) fn inspect_with_key(
+pub fn inspect_segment(
     path: &Path,
     key: Option<&DiskKey>,
 ) -> Result<SegmentInspection, RecordFault> {

@@ -44,12 +44,9 @@ fn answer(shared: &DeviceContext, request: ReaderRequest) {
             let found = shared.index.find(instance, LIST_LIMIT_MAX);
             let _gone = answer.send(found.map_err(|error| index_failed(shared, error)));
         }
-        ReaderRequest::List { pg, after, limit, answer } => {
+        ReaderRequest::List { after, limit, answer } => {
             let limit = limit.min(LIST_LIMIT_MAX);
-            let found = match pg {
-                Some(pg) => shared.index.list(pg, after, limit),
-                None => shared.index.list_all(after, limit),
-            };
+            let found = shared.index.list_all(after, limit);
             let _gone = answer.send(found.map_err(|error| index_failed(shared, error)));
         }
     }

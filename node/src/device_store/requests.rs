@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use skep_frames::wire::FillLimit;
-use skep_placement::ids::{InstanceId, PgId, Revision};
+use skep_placement::ids::{InstanceId, Revision};
 use tokio::sync::oneshot;
 
 use super::compaction::CompactionStep;
@@ -81,7 +81,6 @@ pub(super) enum ReaderRequest {
         answer: ReplySender<Result<Vec<ShardHeader>, ReadError>>,
     },
     List {
-        pg: Option<PgId>,
         after: Option<ShardKey>,
         limit: usize,
         answer: ReplySender<Result<Vec<ShardHeader>, ReadError>>,

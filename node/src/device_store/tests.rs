@@ -78,7 +78,7 @@ impl TestDevice {
     }
 
     fn open_with(&self, options: DeviceOptions) -> Result<DeviceStore, OpenError> {
-        DeviceStore::open_with_key(options, self.key.clone())
+        DeviceStore::open(options, self.key.clone())
     }
 
     /// Forgets the index, as if its folder had been removed.

@@ -60,7 +60,7 @@ impl Output {
             let identity = DeviceIdentity { cluster, node, device };
             let options = DeviceOptions::new(path_of(old), identity, indexes.clone());
             let options = DeviceOptions { initialize: true, readers: 1, ..options };
-            devices.insert(old.device, (path_of(old), DeviceStore::open(options)?));
+            devices.insert(old.device, (path_of(old), DeviceStore::open(options, None)?));
         }
         Ok(Self { folder, backup, devices, _lock: lock })
     }

@@ -23,7 +23,7 @@ fn message(result: Result<impl Sized, IdentityError>) -> String {
 fn each_start_has_a_boot_number_of_its_own() {
     let folder = tempfile::tempdir().unwrap();
     let data = DataFolder::lock(folder.path()).unwrap();
-    data.write(member()).unwrap();
+    data.write(member(), Level::ONE).unwrap();
     assert_eq!(data.begin_boot(CLUSTER).unwrap().boot, BootNumber(1));
     assert_eq!(data.begin_boot(CLUSTER).unwrap().boot, BootNumber(2));
     drop(data);
@@ -38,7 +38,7 @@ fn each_start_has_a_boot_number_of_its_own() {
 fn a_restored_folder_skips_used_boot_numbers() {
     let folder = tempfile::tempdir().unwrap();
     let data = DataFolder::lock(folder.path()).unwrap();
-    data.write(member()).unwrap();
+    data.write(member(), Level::ONE).unwrap();
     data.record_boot(BootNumber(7)).unwrap();
     data.record_boot(BootNumber(5)).unwrap();
     assert_eq!(data.begin_boot(CLUSTER).unwrap().boot, BootNumber(8));
@@ -59,10 +59,11 @@ fn another_cluster_another_format_and_damage_are_refused() {
     let folder = tempfile::tempdir().unwrap();
     let data = DataFolder::lock(folder.path()).unwrap();
     assert!(message(data.begin_boot(CLUSTER)).contains("skep init"));
-    data.write(StoredIdentity { membership: MembershipStage::Forming, ..member() }).unwrap();
+    data.write(StoredIdentity { membership: MembershipStage::Forming, ..member() }, Level::ONE)
+        .unwrap();
     assert!(message(data.begin_boot(CLUSTER)).contains("interrupted"));
     data.check_vacant().unwrap();
-    data.write(member()).unwrap();
+    data.write(member(), Level::ONE).unwrap();
     assert!(
         message(data.begin_boot(ClusterId([2; 16])))
             .contains("belongs to node 3 of cluster 01010101")
@@ -99,7 +100,7 @@ fn a_folder_with_other_files_is_refused() {
 fn a_level_never_falls_and_a_newer_one_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let data = DataFolder::lock(folder.path()).unwrap();
-    data.write(member()).unwrap();
+    data.write(member(), Level::ONE).unwrap();
     let booted = data.begin_boot(CLUSTER).unwrap();
     assert_eq!(data.level().unwrap(), Level::ONE, "a start leaves the way back open");
     for level in [Level::TWO, Level::TWO, Level::ONE] {

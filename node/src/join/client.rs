@@ -228,7 +228,7 @@ fn store_reply(
     if disk_key.is_some() {
         store_sealed(folder.path(), &credentials, &master)?;
     } else {
-        credentials.store(folder.path())?;
+        credentials.store(folder.path(), None)?;
     }
     let nodes: Vec<_> =
         reply.nodes.iter().map(|known| (NodeId(known.node), known.rpc_address.clone())).collect();
@@ -257,5 +257,5 @@ fn store_sealed(
 ) -> Result<(), JoinError> {
     let authority = authority_file::open(folder, &received.authority, master)
         .ok_or(JoinError::Answer("its master key does not open its certificate authority"))?;
-    Ok(NodeCredentials::issue(&authority, received.name()?)?.store_with(folder, Some(master))?)
+    Ok(NodeCredentials::issue(&authority, received.name()?)?.store(folder, Some(master))?)
 }

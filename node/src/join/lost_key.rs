@@ -62,6 +62,6 @@ fn fits(folder: &Path, key: &MasterKey) -> Result<bool, JoinError> {
     if let Some(expected) = read_key_fingerprint(folder)? {
         return Ok(fingerprint(&key.disk_key()) == expected);
     }
-    let credentials = NodeCredentials::load(folder)?;
+    let credentials = NodeCredentials::load(folder, None)?;
     Ok(authority_file::open(folder, &credentials.authority, key).is_some())
 }

@@ -152,7 +152,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let data_folder = folder.path().join("node");
         std::fs::create_dir(&data_folder).unwrap();
-        credentials.store(&data_folder).unwrap();
+        credentials.store(&data_folder, None).unwrap();
         let (certificate, key, asked) =
             (authority.certificate().clone(), authority.key_pkcs8(), Arc::new(AtomicUsize::new(0)));
         let counted = Arc::clone(&asked);
@@ -175,7 +175,10 @@ mod tests {
         }
 
         fn stored(&self) -> Vec<u8> {
-            NodeCredentials::load(&self.folder.path().join("node")).unwrap().certificate.to_vec()
+            NodeCredentials::load(&self.folder.path().join("node"), None)
+                .unwrap()
+                .certificate
+                .to_vec()
         }
     }
 
@@ -203,7 +206,7 @@ mod tests {
         let left = renewal::ends_at(&rig.renewal.tls.certificate()).unwrap() - now();
         assert!(left > Days::days(80), "too little validity is left: {left}");
         assert_eq!(rig.renewal.credentials.name().unwrap(), name, "it names the same node");
-        let stored = NodeCredentials::load(&rig.folder.path().join("node")).unwrap();
+        let stored = NodeCredentials::load(&rig.folder.path().join("node"), None).unwrap();
         assert!(NodeTls::new(&stored).is_ok(), "certificate and key match at the next start");
         rig.renewal.renew_if_due(now()).unwrap();
         assert_eq!(rig.shown(), after, "it is renewed only once");

@@ -54,7 +54,7 @@ pub(super) async fn open(
         key,
         metadata.clone(),
         sender,
-        base.later.index_cache_bytes,
+        usize::try_from(base.config.memory.index_cache_bytes).unwrap_or(usize::MAX),
     )?);
     let (mut stores, mut failed) = (BTreeMap::new(), BTreeMap::new());
     let mut openings = DeviceOpenings::default();

@@ -27,17 +27,8 @@ pub fn log_folder(config: &Config) -> PathBuf {
 /// Builds the metadata options from the node's configuration.
 ///
 /// # Errors
-/// The folder cannot be created, its key is wrong, or the storage engine cannot be initialised.
+/// The folder cannot be created, or the storage engine cannot be initialised.
 pub fn metadata_options(
-    config: &Config,
-    identity: StoredIdentity,
-    first_start: bool,
-) -> Result<MetadataOptions, NodeStartError> {
-    options_with_key(config, identity, first_start, crate::encryption::node_key(config)?)
-}
-
-/// Like [`metadata_options`], with a key that the caller has checked.
-pub(crate) fn options_with_key(
     config: &Config,
     identity: StoredIdentity,
     first_start: bool,
@@ -51,7 +42,7 @@ pub(crate) fn options_with_key(
         write_buffer_bytes: bytes(config.memory.write_buffer_bytes),
         background_threads: BACKGROUND_THREADS,
     };
-    let shared = RocksShared::with_key(sizes, key).map_err(|error| {
+    let shared = RocksShared::new(sizes, key).map_err(|error| {
         NodeStartError::Refused(format!("cannot initialise the metadata storage: {error}"))
     })?;
     let whose = skep_raft::options::NodeIdentity {

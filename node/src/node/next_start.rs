@@ -124,7 +124,7 @@ fn file_faults(config: &Config, master: &MasterKey, sealing: Option<&MasterKey>)
             "{} is missing, damaged or unreadable: put it back, or replace the node",
             folder.join(IDENTITY_FILE).display()
         ));
-    } else if let Err(error) = NodeCredentials::load_with(folder, sealing) {
+    } else if let Err(error) = NodeCredentials::load(folder, sealing) {
         faults.push(error.to_string());
     }
     if let Err(error) = JoinSecret::load(config.rpc.join_secret_file.as_deref()) {

@@ -7,7 +7,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use skep_api::limits::ANONYMOUS_SOCKETS;
 
 use super::NodeStartError;
-use crate::config::{LaterConfig, LimitsConfig};
+use crate::config::LimitsConfig;
 use crate::device_store::limits::INDEX_FILES_MAX;
 use crate::rpc_server::STRANGERS_MAX;
 
@@ -21,23 +21,20 @@ const DEVICE_FILES_MIN: usize = 2_048;
 const OTHER_SOCKETS: usize = ANONYMOUS_SOCKETS + STRANGERS_MAX;
 
 /// Raises the limit to the hard one, and lowers those on connections and feeds until they fit.
-pub(super) fn make_room_for(
-    limits: &mut LimitsConfig,
-    later: &mut LaterConfig,
-) -> Result<(), NodeStartError> {
+pub(super) fn make_room_for(limits: &mut LimitsConfig) -> Result<(), NodeStartError> {
     let maximum = getrlimit(Resource::Nofile).maximum;
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
         tracing::warn!(%error, "cannot raise the limit on open files");
     }
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let room = sockets_within(limit)?;
-    if limits.connections_max + later.feeds_max > room {
-        later.feeds_max = later.feeds_max.min(feeds_within(room, limits.connections_max));
-        limits.connections_max = limits.connections_max.min(room - later.feeds_max);
+    if limits.connections_max + limits.feeds_max > room {
+        limits.feeds_max = limits.feeds_max.min(feeds_within(room, limits.connections_max));
+        limits.connections_max = limits.connections_max.min(room - limits.feeds_max);
         tracing::warn!(
             limit,
             connections = limits.connections_max,
-            feeds = later.feeds_max,
+            feeds = limits.feeds_max,
             "the limit on open files allows fewer connections than limits.connections_max and \
              limits.feeds_max; raise it with `ulimit -n`, or with LimitNOFILE in a systemd unit"
         );

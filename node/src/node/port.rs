@@ -5,16 +5,15 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use skep_api::convert::Conversion;
 use skep_api::converter::ConverterTask;
 use skep_api::error_code::Failure;
-use skep_api::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::outside::OutsideOutages;
+use skep_api::ports::peer_requests::{LiveNodes, PeerRequest};
+use skep_api::ports::protocols::ProtocolMeters;
 use skep_api::ports::{
     ActionMode, ByteStream, ClusterAction, ClusterStatus, NodePort, NodeReplacement,
     PreparedAction, Warning,
 };
-use skep_api::protocols::ProtocolMeters;
 use skep_metadata::system_view::SystemView;
 use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::NodeId;
@@ -207,14 +206,6 @@ impl NodePort for Port {
     }
 
     fn convert(
-        &self,
-        conversion: Conversion,
-        source: ByteStream,
-    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
-        self.run_converter(ConverterTask::Convert(conversion), source)
-    }
-
-    fn run_converter(
         &self,
         task: ConverterTask,
         source: ByteStream,

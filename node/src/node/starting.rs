@@ -190,9 +190,10 @@ impl StartingNode {
             held_bytes: base.config.memory.held_bytes(),
             trusted_proxies: api.trusted_proxies.clone(),
             cors_origins: api.cors_origins.clone(),
+            feeds_max: base.config.limits.feeds_max,
             ..AppOptions::default()
         };
-        let app = App::with_feeds_max(parts, options, base.later.feeds_max);
+        let app = App::new(parts, options);
         self.tasks.spawn("webhooks", app.clone().run_webhooks(self.tasks.stopping()));
         self.tasks.spawn("office", skep_api::watch_editor(app.clone(), self.tasks.stopping()));
         self.tasks.spawn("mail", app.service().clone().deliver_mail(self.tasks.stopping()));

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
-use skep_api::budget::BudgetPermit;
+use skep_admission::budget::BudgetPermit;
 use skep_placement::ids::NodeId;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use skep_api::ports::outside::OutsideOutages;
+use skep_api::ports::protocols::ProtocolMeters;
 use skep_api::ports::{
     ClusterStatus, NodeSetup, ProtocolStatus, TransferStatus, Warning, WarningKind,
 };
-use skep_api::protocols::ProtocolMeters;
 use skep_placement::ids::NodeId;
 use skep_raft::handle::Metadata;
 use skep_raft::workers::WorkerName;

@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use skep_api::growth::UsageHistory;
+use skep_api::ports::growth::UsageHistory;
 use skep_metadata::wire::meta::v1::DeviceState;
 use skep_placement::ids::DeviceId;
 use tokio::task::spawn_blocking;

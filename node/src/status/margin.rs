@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_api::ports::tolerance::{FailureMargin, Tolerance};
 use skep_api::ports::{ClusterStatus, DeviceStatus, GroupStatus, PoolStatus, Warning};
-use skep_api::tolerance::{FailureMargin, Tolerance};
 use skep_placement::profile::Profile;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 

@@ -4,7 +4,7 @@
 
 use futures_util::future::join_all;
 use skep_api::ports::{ClusterStatus, QuotaStatus, Warning};
-use skep_api::service::place::home_name;
+use skep_api::service::paths::place::home_name;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;

@@ -14,14 +14,13 @@ use zeroize::Zeroizing;
 use super::authority::PublicKeyInfo;
 use super::{Authority, PeerName, TlsError};
 use crate::durable_file::{self, FileError, MODE_PLAIN, MODE_SECRET};
-use crate::master_key::MasterKey;
+use crate::master_key::{MasterKey, SealPurpose};
 
 pub(super) const FOLDER: &str = "tls";
 const AUTHORITY_FILE: &str = "authority.der";
 const CERTIFICATE_FILE: &str = "node.der";
 const KEY_FILE: &str = "node.key.der";
 const SEALED_KEY_FILE: &str = "node.key.sealed";
-const SEAL_LABEL: &str = "node-key";
 pub(super) const FILE_BYTES_MAX: u64 = 64 * 1024;
 
 /// The credentials with which a node authenticates itself and verifies its peers.
@@ -70,18 +69,11 @@ impl NodeCredentials {
     }
 
     /// Loads the credentials from a node's data folder.
+    /// `sealing` is the master key if the node is encrypted.
     ///
     /// # Errors
     /// [`TlsError::Missing`] if a file is missing.
-    pub fn load(data_folder: &Path) -> Result<Self, TlsError> {
-        Self::load_with(data_folder, None)
-    }
-
-    /// Like [`NodeCredentials::load`], with the master key if the node is encrypted.
-    pub(crate) fn load_with(
-        data_folder: &Path,
-        sealing: Option<&MasterKey>,
-    ) -> Result<Self, TlsError> {
+    pub fn load(data_folder: &Path, sealing: Option<&MasterKey>) -> Result<Self, TlsError> {
         let folder = data_folder.join(FOLDER);
         let read = |name: &str| {
             let path = folder.join(name);
@@ -93,7 +85,7 @@ impl NodeCredentials {
             key: match sealing {
                 None => Zeroizing::new(read(KEY_FILE)?),
                 Some(master) => master
-                    .open_as(SEAL_LABEL, &read(SEALED_KEY_FILE)?)
+                    .open(SealPurpose::NodeKey, &read(SEALED_KEY_FILE)?)
                     .map_err(io::Error::other)
                     .map_err(FileError::at("read", &folder.join(SEALED_KEY_FILE)))?,
             },
@@ -101,23 +93,15 @@ impl NodeCredentials {
     }
 
     /// Durably stores the credentials in a node's data folder, writing the certificate last.
+    /// `sealing` is the master key if the node is encrypted.
     ///
     /// # Errors
     /// A file cannot be written.
-    pub fn store(&self, data_folder: &Path) -> Result<(), TlsError> {
-        self.store_with(data_folder, None)
-    }
-
-    /// Like [`NodeCredentials::store`], with the master key if the node is encrypted.
-    pub(crate) fn store_with(
-        &self,
-        data_folder: &Path,
-        sealing: Option<&MasterKey>,
-    ) -> Result<(), TlsError> {
+    pub fn store(&self, data_folder: &Path, sealing: Option<&MasterKey>) -> Result<(), TlsError> {
         match sealing {
             None => store_key(data_folder, KEY_FILE, &self.key)?,
             Some(master) => {
-                let sealed = master.seal_as(SEAL_LABEL, &self.key).map_err(io::Error::other);
+                let sealed = master.seal(SealPurpose::NodeKey, &self.key).map_err(io::Error::other);
                 let sealed = sealed.map_err(FileError::at("seal a key for", data_folder))?;
                 store_key(data_folder, SEALED_KEY_FILE, &sealed)?;
             }

@@ -182,8 +182,8 @@ fn the_authority_survives_being_stored_and_signs_requests() {
         certificate,
         key: key.serialize_der().into(),
     };
-    stored.store(folder.path()).unwrap();
-    let loaded = NodeCredentials::load(folder.path()).unwrap();
+    stored.store(folder.path(), None).unwrap();
+    let loaded = NodeCredentials::load(folder.path(), None).unwrap();
     assert_eq!(loaded.name().unwrap(), name);
     NodeTls::new(&loaded).unwrap();
     let last = request.len() - 1;
@@ -193,7 +193,9 @@ fn the_authority_survives_being_stored_and_signs_requests() {
         "a request with a wrong signature was accepted"
     );
     std::fs::remove_file(folder.path().join("tls/node.der")).unwrap();
-    assert!(NodeCredentials::load(folder.path()).unwrap_err().to_string().contains("node.der"));
+    assert!(
+        NodeCredentials::load(folder.path(), None).unwrap_err().to_string().contains("node.der")
+    );
 }
 
 #[test]

@@ -4,7 +4,8 @@ use skep::admin_rpc::wire::admin_server::Admin;
 use skep::admin_rpc::wire::{DebugSegmentRequest, ListUsersRequest};
 use skep::admin_rpc::{AdminParts, AdminService};
 use skep::config::{Config, Overrides};
-use skep::form::{FormOptions, form};
+use skep::encryption::AtRest;
+use skep::form::{FormOptions, HomeLayout, form};
 use skep::node::Node;
 use skep::rpc_server::PeerIdentity;
 use skep_placement::ids::NodeId;
@@ -36,7 +37,13 @@ async fn another_crate_can_build_an_admin_service_with_changed_parts() {
     std::fs::write(&file, text).unwrap();
     let config = Config::load(&file, &Overrides::default()).unwrap();
     let admin_password = "a long password for a test".to_owned().into();
-    form(&config, FormOptions { admin_password, profile: None }).await.unwrap();
+    let options = FormOptions {
+        admin_password,
+        profile: None,
+        homes: HomeLayout::OneGroup,
+        at_rest: AtRest::Plain,
+    };
+    form(&config, options).await.unwrap();
     let node = Node::start(config).await.unwrap();
 
     let mut parts = AdminParts::of(&node);

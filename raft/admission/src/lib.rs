@@ -18,7 +18,6 @@ mod limit;
 pub mod limits;
 pub mod log_allowance;
 pub mod metrics;
-#[doc(hidden)]
 pub mod out_of_line;
 pub mod rate;
 pub mod slots;

@@ -26,7 +26,6 @@ macro_rules! table {
     ($($limit:ident: $kind:ident, $name:literal, $size:literal, $description:literal;)*) => {
         /// A limit on load.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Limit {
             $(#[doc = $description] $limit,)*
         }

@@ -12,7 +12,6 @@ const FINGERPRINT_CONTEXT: &str = "skep encryption at rest v1 fingerprint";
 
 /// The kind of data that a key encrypts. The numbers are part of the formats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Purpose {
     /// A segment of the Raft log.
     Log = 1,

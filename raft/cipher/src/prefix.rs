@@ -16,7 +16,6 @@ const SALT: Range<usize> = 28..60;
 
 /// The reason why a file cannot be decrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum PrefixError {
     /// The file ends within the prefix.
     #[error("the file is shorter than its encryption prefix")]

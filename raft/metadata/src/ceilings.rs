@@ -15,7 +15,6 @@ const AUDIT_LINE_BYTES: u64 = 256;
 
 /// A limit with its present use. It is displayed with the consequence and the cure.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Ceiling {
     counted: &'static str,
     used: u64,

@@ -252,21 +252,6 @@ pub enum KeyKind {
     MailSettings = 116,
     Mail = 117,
     MailCount = 118,
-}
-
-impl KeyKind {
-    /// The first byte of the kind's keys.
-    #[must_use]
-    pub const fn number(self) -> u8 {
-        self as u8
-    }
-}
-
-/// The numbers of the kinds that were added after [`KeyKind`] was released, which cannot grow. They
-/// are stored on disk, and no number may be in both lists.
-#[derive(Clone, Copy, Debug)]
-#[repr(u8)]
-pub(crate) enum LaterKind {
     IndexCursor = 160,
     GrantByEntry = 161,
     WorkspaceByClass = 162,
@@ -294,11 +279,19 @@ pub(crate) enum LaterKind {
     AnswerPage = 249,
 }
 
+impl KeyKind {
+    /// The first byte of the kind's keys.
+    #[must_use]
+    pub const fn number(self) -> u8 {
+        self as u8
+    }
+}
+
 /// A typed key, which defines its encoding, its column family and the type of its value.
 pub trait StateKey: Sized {
     /// The type of the value stored under the key.
     type Record: Message + Default;
-    /// The kind or, for a key that has no variant of its own, the kind that it belongs to.
+    /// The kind of the key.
     const KIND: KeyKind;
     /// The first byte of the encoded key.
     const NUMBER: u8 = Self::KIND.number();
@@ -354,13 +347,12 @@ pub(crate) fn malformed(kind: KeyKind, bytes: &[u8]) -> StateError {
     StateError::corrupt(format!("malformed key of kind {kind:?}: {bytes:02x?}"))
 }
 
-/// Defines a kind of key as a struct of its parts. `Kind as Later` takes the key's number from
-/// [`LaterKind`].
+/// Defines a kind of key as a struct of its parts.
 macro_rules! state_key {
     (
         $(#[$meta:meta])*
         $name:ident { $($(#[$part_meta:meta])* $part:ident: $part_type:ty),* $(,)? }
-        in $family:ident, $kind:ident $(as $later:ident)? holds $record:ty
+        in $family:ident, $kind:ident holds $record:ty
     ) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -371,7 +363,6 @@ macro_rules! state_key {
         impl $crate::keys::StateKey for $name {
             type Record = $record;
             const KIND: $crate::keys::KeyKind = $crate::keys::KeyKind::$kind;
-            $(const NUMBER: u8 = $crate::keys::LaterKind::$later as u8;)?
             const FAMILY: $crate::store::Family = $crate::store::Family::$family;
 
             fn write(&self, bytes: &mut bytes::BytesMut) {

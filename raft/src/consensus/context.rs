@@ -10,6 +10,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
+use skep_admission::fair_share::FairShares;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{BootNumber, Generation, GroupId, NodeId, RaftId};
 use tokio::sync::{mpsc, watch};
@@ -31,7 +32,6 @@ use super::requests::remote_reads::RemoteReads;
 use super::requests::sessions::Sessions;
 use super::transport::line::Lines;
 use super::transport::progress::ProgressLedger;
-use crate::fair_share::FairShares;
 use crate::log::{GroupKey, Log};
 use crate::options::{MetadataOptions, Peers};
 use crate::wire::raft::v1::Envelope;

@@ -2,15 +2,6 @@
 
 use std::time::Duration;
 
-// These paths are part of release 0.1.0.
-pub use skep_admission::limits::{
-    ACCOUNT_ACTIVE, ACCOUNT_BURST, ACCOUNT_DEADLINE_KEPT, ACCOUNT_DEBT_MAX, ACCOUNT_EIGHTHS_ALONE,
-    ACCOUNT_EIGHTHS_CONTENDED, ACCOUNT_PAUSE_MAX, ACCOUNT_PAUSE_MIN, ACCOUNT_PEER_LARGE_CALLS_MAX,
-    ACCOUNT_PEER_LOOKUPS_MAX, ACCOUNT_POLL_LONG, ACCOUNT_REQUESTS_MAX, ACCOUNT_RESUME_MAX,
-    ACCOUNT_ROUND_MAX, ACCOUNT_THREADS_MIN, ACCOUNT_TURN_MAX, CROWD_EIGHTHS, EVERYBODY_DEBT_STEP,
-    EVERYBODY_EIGHTHS, HELD_BYTES_FREE, POLL_READS_BEFORE_YIELD, POLL_READS_MAX,
-};
-
 /// The maximum size of a request or reply between nodes.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
@@ -209,9 +200,6 @@ pub const LEADER_LOOKUPS_MAX: usize = 2;
 
 /// The time for which a node that has left a query unanswered is asked last.
 pub const SLOW_HOLDER_AVOIDED: Duration = Duration::from_secs(20);
-
-/// A value without effect, which is part of the released interface.
-pub const QUIET_PULSES_MAX: u64 = 2;
 
 /// The number of upkeep intervals after which an idle replica frees files and memory.
 pub const IDLE_UPKEEP_ROUNDS: u64 = 10;

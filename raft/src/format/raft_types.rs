@@ -120,26 +120,6 @@ pub fn decode_membership(bytes: &[u8]) -> Result<Membership, FormatError> {
     Ok(membership)
 }
 
-/// Encodes a membership and the log id of its entry.
-#[must_use]
-pub fn encode_stored_membership(stored: &StoredMembership) -> Bytes {
-    let mut bytes = vec![VERSION];
-    put_optional_log_id(&mut bytes, stored.log_id().as_ref());
-    put_membership(&mut bytes, stored.membership());
-    bytes.into()
-}
-
-/// Decodes a membership and the log id of its entry.
-///
-/// # Errors
-/// The bytes are malformed or have an unknown version.
-pub fn decode_stored_membership(bytes: &[u8]) -> Result<StoredMembership, FormatError> {
-    let mut fields = versioned(bytes)?;
-    let stored = take_stored_membership(&mut fields)?;
-    fields.finish()?;
-    Ok(stored)
-}
-
 /// Encodes a snapshot's metadata.
 #[must_use]
 pub fn encode_snapshot_meta(meta: &SnapshotMeta) -> Bytes {
@@ -340,17 +320,9 @@ mod tests {
             );
         }
         let stored = StoredMembership::new(Some(log_id(1, 1, 4)), membership());
-        assert_eq!(
-            decode_stored_membership(&encode_stored_membership(&stored)),
-            Ok(stored.clone()),
-            "a stored membership"
-        );
-        let empty = StoredMembership::default();
-        assert_eq!(
-            decode_stored_membership(&encode_stored_membership(&empty)),
-            Ok(empty),
-            "no membership yet"
-        );
+        let empty =
+            SnapshotMeta { last_log_id: None, last_membership: StoredMembership::default() };
+        assert_eq!(decode_snapshot_meta(&encode_snapshot_meta(&empty)), Ok(empty), "no membership");
         let meta = SnapshotMeta { last_log_id: Some(log_id(2, 1, 9)), last_membership: stored };
         assert_eq!(
             decode_snapshot_meta(&encode_snapshot_meta(&meta)),
@@ -364,16 +336,16 @@ mod tests {
 
     #[test]
     fn malformed_input_is_rejected() {
-        let bytes =
-            encode_stored_membership(&StoredMembership::new(Some(log_id(1, 1, 4)), membership()));
+        let last_membership = StoredMembership::new(Some(log_id(1, 1, 4)), membership());
+        let bytes = encode_snapshot_meta(&SnapshotMeta { last_log_id: None, last_membership });
         for length in 0..bytes.len() {
-            assert!(decode_stored_membership(&bytes[..length]).is_err(), "cut at {length}");
+            assert!(decode_snapshot_meta(&bytes[..length]).is_err(), "cut at {length}");
         }
         let mut longer = bytes.to_vec();
         longer.push(0);
-        assert!(decode_stored_membership(&longer).is_err(), "one byte too many");
+        assert!(decode_snapshot_meta(&longer).is_err(), "one byte too many");
         longer[0] = VERSION + 1;
-        assert!(decode_stored_membership(&longer).is_err(), "another version");
+        assert!(decode_snapshot_meta(&longer).is_err(), "another version");
         assert!(decode_payload(&Bytes::from_static(&[VERSION, 9])).is_err(), "another kind");
         assert!(
             decode_membership(&[VERSION, 255, 255, 255, 255]).is_err(),

@@ -10,7 +10,6 @@ use super::segment;
 
 /// The watch on the folder of a running log.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct LogPresence {
     folder: PathBuf,
     /// The newest segment that was ever seen. Their names sort by age.

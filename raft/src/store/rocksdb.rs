@@ -101,18 +101,11 @@ impl fmt::Debug for RocksShared {
 
 impl RocksShared {
     /// Creates the shared cache, write buffer manager and thread pools.
+    /// With a key, all stores and their checkpoints are encrypted.
     ///
     /// # Errors
     /// RocksDB cannot create its environment.
-    pub fn new(options: RocksOptions) -> Result<Self, StateError> {
-        Self::with_key(options, None)
-    }
-
-    /// Like [`Self::new`]. With a key, all stores and their checkpoints are encrypted.
-    ///
-    /// # Errors
-    /// RocksDB cannot create its environment.
-    pub fn with_key(options: RocksOptions, key: Option<DiskKey>) -> Result<Self, StateError> {
+    pub fn new(options: RocksOptions, key: Option<DiskKey>) -> Result<Self, StateError> {
         let caches = ReadCaches::new(options.block_cache_bytes);
         // Write buffers are not charged to a cache, because they would empty it as they fill.
         let write_buffers =

@@ -154,14 +154,6 @@ impl WorkerHandle {
         QueuePlace(self.clone())
     }
 
-    /// Reports the bytes that this node has left to do. After a report of 0, the progress of later
-    /// work is counted from scratch.
-    pub fn set_remaining(&self, bytes: u64) {
-        let mut facts = self.facts();
-        let done_bytes = if bytes == 0 { 0 } else { facts.progress.done_bytes };
-        facts.progress = Progress { done_bytes, total_bytes: done_bytes.saturating_add(bytes) };
-    }
-
     /// Reports the progress of a worker that keeps track of it by itself.
     pub fn set_progress(&self, progress: Progress) {
         self.facts().progress = progress;

@@ -82,6 +82,10 @@ workers! {
     Activity = "activity", Items, 0;
     /// Finds shares that have stopped working.
     Shares = "shares", Items, 0;
+    /// Scans stored contents for malware before anybody reads them.
+    Scanning = "scanning", Items, 0;
+    /// Posts changes to the receivers of webhooks.
+    Webhooks = "webhooks", Items, 0;
 }
 
 /// The unit in which a worker measures its work.

@@ -10,7 +10,7 @@ const ROWS: u32 = 20_000;
 fn scattered_rows_stay_cached_while_the_write_buffers_fill() {
     let dir = tempfile::tempdir().expect("a folder");
     let options = RocksOptions { block_cache_bytes: 2 << 20, ..RocksOptions::default() };
-    let shared = RocksShared::new(options).expect("the options are valid");
+    let shared = RocksShared::new(options, None).expect("the options are valid");
     let store = RocksStore::open(dir.path(), &shared).expect("the folder is empty");
     let fill = |family, byte| {
         let mut changes = Changes::new();

@@ -590,7 +590,7 @@ pub(crate) fn stores() -> Arc<dyn StoreFactory> {
         write_buffer_bytes: 8 << 20,
         background_threads: 2,
     };
-    let shared = skep_raft::store::RocksShared::new(options).expect("there is memory");
+    let shared = skep_raft::store::RocksShared::new(options, None).expect("there is memory");
     Arc::new(skep_raft::consensus::replica::rocks::RocksStores::new(shared))
 }
 

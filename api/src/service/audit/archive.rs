@@ -19,6 +19,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::BodyError;
 use crate::service::content::PutRequest;
+use crate::service::content::extras::PutExtras;
 use crate::service::files::tree::{StatRequest, is_folder};
 use crate::service::id_bytes;
 use crate::service::paths::instant;
@@ -84,7 +85,9 @@ pub(crate) async fn write_next_day(app: &App, worker: &WorkerHandle) -> Result<b
         let request = PutRequest { condition: Some(within), ..PutRequest::default() };
         let csv = export::as_csv(lines(&caller, day..until).await?);
         let body = Box::pin(csv.map_err(|failure| BodyError::Unreadable(failure.detail)));
-        service.put_file(file, request, body, &caller.context().continued()).await?;
+        service
+            .put_file(file, request, PutExtras::default(), body, &caller.context().continued())
+            .await?;
         worker.done(1);
     }
     let (proof, context) = (caller.administer()?, caller.context().continued());

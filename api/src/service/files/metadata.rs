@@ -11,8 +11,8 @@ use skep_metadata::state::namespace::CONTENT_LOCK;
 use skep_metadata::state::rights::{self, Action as ActionValue};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    DeleteNamespace, Entry, EntryMeta, FoundMeta, MetaQuery, NamespaceRecord, PutNamespace,
-    WorkspaceCommand, answer, command, query, workspace_command,
+    Entry, EntryMeta, FoundMeta, MetaQuery, NamespaceRecord, PutNamespace, WorkspaceCommand,
+    answer, command, query, workspace_command,
 };
 use skep_placement::ids::GroupId;
 
@@ -248,42 +248,6 @@ impl Service {
             (a.record.order, &a.record.name).cmp(&(b.record.order, &b.record.name))
         });
         Ok(seen)
-    }
-
-    /// Creates or updates a namespace. If it has no policies, all users may read and administrators
-    /// may write. When a namespace becomes searchable, its existing values are indexed in the
-    /// background.
-    ///
-    /// # Errors
-    /// [`ErrorCode::NameInvalid`], [`ErrorCode::Forbidden`] for a built-in namespace,
-    /// [`ErrorCode::BadRequest`] for an invalid definition, [`ErrorCode::LimitReached`],
-    /// [`ErrorCode::PreconditionFailed`] for an outdated `revision`;
-    /// [`ErrorCode::Unknown`].
-    pub async fn put_namespace(
-        &self,
-        proof: Authorized<Administer, Cluster>,
-        record: NamespaceRecord,
-        revision: &str,
-        context: &RequestContext,
-    ) -> Result<NamespaceRecord, Failure> {
-        let sent = vec![(record, revision.to_owned())];
-        required(self.put_namespaces(proof, sent, context).await?.pop(), "namespace")
-    }
-
-    /// Deletes a namespace's definition. Its notes are hidden, and reappear if it is defined again.
-    ///
-    /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::Forbidden`] for a built-in namespace;
-    /// [`ErrorCode::Unknown`].
-    pub async fn delete_namespace(
-        &self,
-        proof: Authorized<Administer, Cluster>,
-        name: &str,
-        context: &RequestContext,
-    ) -> Result<(), Failure> {
-        let delete = DeleteNamespace { name: name.to_owned() };
-        self.change_namespaces(&proof, workspace_command::What::DeleteNamespace(delete), context)
-            .await
     }
 
     /// Returns a namespace's list of known tags.

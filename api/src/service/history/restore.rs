@@ -106,40 +106,6 @@ impl RestoreSettings {
 }
 
 impl Service {
-    /// Restores a place atomically. With `dry_run`, only reports what would change.
-    ///
-    /// # Errors
-    /// [`ErrorCode::OutsideRetention`], [`ErrorCode::Gone`] if nothing of the place is kept,
-    /// [`ErrorCode::TooLarge`] if the differences do not fit into one command,
-    /// [`ErrorCode::Conflict`] if the subtree keeps changing; [`ErrorCode::IntoShares`],
-    /// [`ErrorCode::Unknown`].
-    pub async fn restore(
-        &self,
-        proof: Authorized<WriteTree, Place>,
-        point: RestorePoint,
-        dry_run: bool,
-        context: &RequestContext,
-    ) -> Result<Restored, Failure> {
-        Ok(self.restore_with_notes(proof, point, dry_run, context).await?.0)
-    }
-
-    /// Like [`Service::restore`], and also names the first skipped entries with the reasons.
-    ///
-    /// # Errors
-    /// As [`Service::restore`].
-    pub async fn restore_with_notes(
-        &self,
-        mut proof: Authorized<WriteTree, Place>,
-        point: RestorePoint,
-        dry_run: bool,
-        context: &RequestContext,
-    ) -> Result<(Restored, Vec<String>), Failure> {
-        let mut settings = RestoreSettings { dry_run, ..RestoreSettings::new(point) };
-        let confirm = |_planned, _began_at| std::future::ready(Ok(()));
-        let done = self.restore_step(&mut proof, &mut settings, context, confirm).await;
-        Ok((done.map_err(unrestored)?, settings.plan.skipped_notes))
-    }
-
     /// Carries out the copy of a path's past to that path as a restore. Returns `None` without a
     /// change if it must be a plain copy, as when the entry is in use elsewhere.
     pub(in crate::service) async fn restore_as_copy(

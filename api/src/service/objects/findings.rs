@@ -21,7 +21,6 @@ const SHOWN_MAX: usize = 20;
 
 /// The status's lines about buckets.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct BucketFindings {
     warnings: Vec<Warning>,
     advice: Vec<String>,

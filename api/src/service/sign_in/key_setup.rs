@@ -28,7 +28,6 @@ pub(crate) const CELLS_KEY: &str = "gateway";
 
 /// The key that an application is to have.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct KeySetup {
     /// The user as whom it acts.
     pub login: String,

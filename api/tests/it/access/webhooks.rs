@@ -2,11 +2,14 @@
 
 mod receiver;
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{PruneHistory, tree_command};
 use skep_placement::ids::GroupId;
+use skep_raft::workers::WorkerName;
 
 use self::receiver::{ACCEPT, FakeReceiver, SILENCE};
 use super::{Office, now};
@@ -195,7 +198,7 @@ async fn an_idle_hook_writes_nothing_and_a_new_worker_repeats_nothing_that_was_s
     state(&office, &hook, |row| row["DeliveredAt"].is_string()).await;
     let mut applied = office.node.metadata.watch_system();
     applied.borrow_and_update();
-    let quiet = tokio::time::timeout(std::time::Duration::from_secs(5), applied.changed());
+    let quiet = tokio::time::timeout(Duration::from_secs(5), applied.changed());
     assert!(quiet.await.is_err(), "the system group was written to");
     worker.stop().await;
 
@@ -279,5 +282,26 @@ async fn a_home_that_moves_asks_for_a_listing_and_never_looks_deleted() {
     expect(&office, &receiver, &seen).await;
     hooks.stop().await;
     jobs.stop().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_paused_worker_sends_nothing_and_then_only_what_the_user_may_still_see() {
+    let office = Office::with(&["common-files/in/hr/pay.txt"]).await;
+    let receiver = FakeReceiver::start(ACCEPT).await;
+    hook(&office, &receiver, "common-files/in", &[]).await;
+    let task = office.node.start_webhooks();
+    office.play(&office.ana, "PUT ~/in/a.txt one 201").await;
+    expect(&office, &receiver, &["create ~/in/a.txt"]).await;
+    let worker = office.node.pause_worker(WorkerName::Webhooks, true).await;
+    office.play(&office.ana, "PUT ~/in/hr/secret.txt one 201\nPUT ~/in/b.txt one 201").await;
+    // An unpaused hook would send these within its pause for gathering changes.
+    tokio::time::sleep(Duration::from_millis(600)).await;
+    assert_eq!(receiver.lines().len(), 1);
+    office.set(&office.bob.id, "deny", "common-files/in/hr").await;
+    office.node.pause_worker(WorkerName::Webhooks, false).await;
+    expect(&office, &receiver, &["create ~/in/a.txt", "create ~/in/b.txt"]).await;
+    office.node.eventually("the report", async || worker.report().done == 2).await;
+    task.stop().await;
     office.node.stop().await;
 }

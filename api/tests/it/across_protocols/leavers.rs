@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::service::restore::RestorePoint;
+use skep_api::service::history::restore::RestorePoint;
 
 use super::places::{INHERITED, View};
 use super::steps::User;

@@ -8,7 +8,7 @@ use percent_encoding::{CONTROLS, utf8_percent_encode};
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use skep_api::service::instant;
+use skep_api::service::paths::instant;
 
 use super::steps::Content;
 use super::world::{Account, World};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use skep_api::service::instant;
+use skep_api::service::paths::instant;
 
 use super::oracle::Tree;
 use super::places::{Area, INHERITED, Place};

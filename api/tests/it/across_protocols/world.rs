@@ -208,9 +208,11 @@ impl World {
 
     /// Runs `skep s3-key create --bucket`.
     pub(super) async fn key_for_bucket(&self, user: User) -> Account {
-        let mut setup = KeySetup::default();
-        setup.login = user.login();
-        setup.bucket = Some(Area::Bucket.slug());
+        let setup = KeySetup {
+            login: user.login(),
+            bucket: Some(Area::Bucket.slug()),
+            ..KeySetup::default()
+        };
         let proof = Authorized::operator(&self.node.metadata.system_stale()).expect("an operator");
         let context = RequestContext::new("key".into(), Ipv4Addr::LOCALHOST.into());
         let made = Box::pin(set_up_key(&self.node.app, proof, setup, &context)).await;

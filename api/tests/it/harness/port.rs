@@ -8,15 +8,14 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use futures_util::future::BoxFuture;
 use skep_api::app::{App, AppOptions, AppParts};
-use skep_api::convert::Conversion;
 use skep_api::converter::ConverterTask;
 use skep_api::error_code::{ErrorCode, Failure};
-use skep_api::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::outside::OutsideOutages;
+use skep_api::ports::peer_requests::{LiveNodes, PeerRequest};
+use skep_api::ports::protocols::ProtocolMeters;
 use skep_api::ports::{
     ByteStream, ClusterAction, ClusterStatus, NodePort, NodeStatus, PreparedAction, Readiness,
 };
-use skep_api::protocols::ProtocolMeters;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::NodeId;
 
@@ -82,6 +81,23 @@ impl NodePort for FakePort {
         Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "the test node has no hardware")) })
     }
 
+    fn prepare_replacement<'a>(
+        &'a self,
+        _view: &'a SystemView,
+        _replacement: skep_api::ports::NodeReplacement,
+        _mode: skep_api::ports::ActionMode,
+    ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
+        Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "the test node has no hardware")) })
+    }
+
+    fn converters_max(&self) -> usize {
+        usize::MAX
+    }
+
+    fn recent_status(&self) -> BoxFuture<'_, ClusterStatus> {
+        self.status()
+    }
+
     fn disk_key(&self) -> Option<skep_cipher::DiskKey> {
         self.disk_key.clone()
     }
@@ -102,14 +118,6 @@ impl NodePort for FakePort {
     }
 
     fn convert(
-        &self,
-        conversion: Conversion,
-        source: ByteStream,
-    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
-        self.run_converter(ConverterTask::Convert(conversion), source)
-    }
-
-    fn run_converter(
         &self,
         task: ConverterTask,
         source: ByteStream,

@@ -1,6 +1,6 @@
 //! Tests how the glyphs of a PDF page become words.
 
-use skep_api::convert::Conversion;
+use skep_convert::Conversion;
 
 const OBJECTS: &str = "%PDF-1.7
 1 0 obj <</Type/Catalog/Pages 2 0 R>> endobj

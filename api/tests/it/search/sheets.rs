@@ -4,7 +4,7 @@ use proptest::prelude::Strategy;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use rust_xlsxwriter::{Format, Workbook};
-use skep_api::convert::Conversion;
+use skep_convert::Conversion;
 
 fn text_of(file: Vec<u8>) -> String {
     String::from_utf8(Conversion::OfficeText.run(file)).expect("a text is UTF-8")

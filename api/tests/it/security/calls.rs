@@ -10,7 +10,7 @@ use futures_util::{SinkExt, StreamExt, stream};
 use http::Request;
 use serde_json::{Value, json};
 use skep_api::auth::rights::Authorized;
-use skep_api::request_context::RequestContext;
+use skep_api::request::context::RequestContext;
 use skep_metadata::state::rights::Facts;
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::wire::meta::v1::RequestFacts;

@@ -9,9 +9,9 @@ use futures_util::{StreamExt, stream};
 use http::Request;
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;
-use skep_api::auth::secret::Secret;
 use skep_api::auth::token::form_proof;
 use skep_api::limits;
+use skep_api::secret::Secret;
 use zip::write::SimpleFileOptions;
 
 use super::{Office, always, deny, when};

@@ -9,8 +9,8 @@ use skep_api::app::AppOptions;
 use skep_api::auth::rights::Authorized;
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::request::context::RequestContext;
-use skep_api::service::restore::RestorePoint;
-use skep_api::service::restore::operator::{OperatorRestore, RestoreOutcome};
+use skep_api::service::history::restore::RestorePoint;
+use skep_api::service::history::restore::operator::{OperatorRestore, RestoreOutcome};
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     CreateJob, JobCommand, JobRecord, JobState, command, job_command,
@@ -113,7 +113,7 @@ async fn only_the_operator_follows_a_home_at_every_level() {
         let point = office.last_day().await;
         let admin = office.node.admin().await;
         assert_eq!(office.bequeath("ana", &admin.login).await, 200);
-        let at = skep_api::service::instant::show(point.at);
+        let at = skep_api::service::paths::instant::show(point.at);
         let home_of = office.ana.id.parse::<RecordId>().unwrap().0;
         let wanted = json!({"node": INHERITED, "at": at, "home_of": home_of}).to_string();
         let body = json!({"JsonParameters": wanted});

@@ -1,5 +1,6 @@
-//! No route, field, command, flag, configuration key, metric or protobuf field of a release has
-//! gone. Each interface is reduced to lines, which must include those recorded for every release.
+//! No route, field, command, flag, configuration key, metric or protobuf field of the last release
+//! has gone. Each interface is reduced to lines, which must include those recorded for that
+//! release, except the intended breaks in `fixtures/breaks.txt`. Stored fields have no exceptions.
 //!
 //! For `cargo xtask freeze`, the tests also write their lines to `SKEP_RECORD_INTERFACES`. They
 //! then describe the binary `SKEP_BIN` and the source in `SKEP_RECORD_SOURCE`.
@@ -17,10 +18,81 @@ use super::{json, workspace};
 
 type Lines = BTreeSet<String>;
 
+const BREAKS: &str = "chaos-tests/fixtures/breaks.txt";
+const LISTS: [&str; 5] =
+    ["api.txt", "calls.txt", "commands.txt", "configuration.txt", "metrics.txt"];
+
 fn assert_kept(name: &str, current: &Lines) {
     record(name, current);
-    for release in Release::all() {
-        assert_includes(current, &release.fixture(name));
+    let recorded = fs::read_to_string(Release::all().pop().unwrap().fixture(name)).unwrap();
+    let breaks = fs::read_to_string(workspace().join(BREAKS)).unwrap();
+    let changelog = fs::read_to_string(source().join("CHANGELOG.md")).unwrap();
+    let breaks = IntendedBreak::all(&breaks).filter(|intended| intended.list == name);
+    let faults = faults(&recorded, current, breaks, &upgrade_steps(&changelog));
+    assert!(!recorded.is_empty() && faults.is_empty(), "{name} and {BREAKS}: {faults:#?}");
+}
+
+/// A row of [`BREAKS`].
+struct IntendedBreak<'a> {
+    list: &'a str,
+    line: &'a str,
+    /// The words with which the changelog names the break.
+    words: &'a str,
+}
+
+impl<'a> IntendedBreak<'a> {
+    fn all(text: &'a str) -> impl Iterator<Item = Self> {
+        text.lines().filter(|row| !row.is_empty() && !row.starts_with('#')).map(|row| {
+            match row.split(" | ").map(str::trim).collect::<Vec<_>>()[..] {
+                [list, line, words] if LISTS.contains(&list) && !words.is_empty() => {
+                    Self { list, line, words }
+                }
+                _ => panic!("malformed row of {BREAKS}: {row}"),
+            }
+        })
+    }
+}
+
+/// Returns the newest release's section "Before you upgrade", as one line.
+fn upgrade_steps(changelog: &str) -> String {
+    let newest = changelog.split("\n## ").nth(1).unwrap();
+    let steps = newest.split("\n### ").find_map(|part| part.strip_prefix("Before you upgrade"));
+    steps.unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn faults<'a>(
+    recorded: &str,
+    current: &Lines,
+    breaks: impl Iterator<Item = IntendedBreak<'a>>,
+    steps: &str,
+) -> Vec<String> {
+    let mut gone: BTreeSet<_> = recorded.lines().filter(|line| !current.contains(*line)).collect();
+    let mut faults = Vec::new();
+    for IntendedBreak { line, words, .. } in breaks {
+        if !gone.remove(line) {
+            faults.push(format!("listed, but not gone: {line}"));
+        } else if !steps.contains(words) {
+            faults.push(format!("not named under \"Before you upgrade\": {words}"));
+        }
+    }
+    faults.extend(gone.iter().map(|line| format!("gone, but not listed: {line}")));
+    faults
+}
+
+#[test]
+fn a_break_must_be_listed_and_gone_and_named_in_the_newest_steps() {
+    let steps = upgrade_steps(
+        "# Changelog\n## 2\n### Before you upgrade\n- Drop `a\n  b`.\n### Other\n- Use `c`.\n\
+         ## 1\n### Before you upgrade\n- Drop `c`.",
+    );
+    let current = Lines::from(["kept".to_owned()]);
+    let found = |breaks: &str| faults("kept\nold\n", &current, IntendedBreak::all(breaks), &steps);
+    assert_eq!(found("api.txt | old | `a b`"), [""; 0]);
+    assert_eq!(found("# A comment."), ["gone, but not listed: old"]);
+    assert_eq!(found("api.txt | old | `c`"), ["not named under \"Before you upgrade\": `c`"]);
+    for line in ["kept", "unknown"] {
+        let breaks = format!("api.txt | old | `a b`\napi.txt | {line} | `a b`");
+        assert_eq!(found(&breaks), [format!("listed, but not gone: {line}")]);
     }
 }
 

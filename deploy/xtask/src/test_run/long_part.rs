@@ -25,7 +25,7 @@ pub(crate) enum LongPart {
     Upgrades,
     /// The web page in a browser
     Browser,
-    /// The API with spread homes, and the released Rust items
+    /// The API with spread homes
     Interfaces,
     /// The models, lints and documentation of the source
     Source,

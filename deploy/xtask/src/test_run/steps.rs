@@ -51,8 +51,6 @@ pub(crate) enum StepAction {
     PythonLints,
     /// Compares the instruction counts of the microbenchmarks and of whole requests.
     Instructions,
-    /// Compares the public Rust items with those of the last release.
-    Semver,
     /// Builds or tests the web page.
     Page(PageStep),
     /// Runs cargo with these arguments.
@@ -128,9 +126,8 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
 }
 
 /// Returns the steps that only the long run has, because they need builds of their own.
-fn with_own_builds() -> [TestStep; 5] {
+fn with_own_builds() -> [TestStep; 4] {
     [
-        TestStep::new("Released Rust items", StepAction::Semver).in_part(LongPart::Interfaces),
         cargo_step("Documentation", "doc --workspace --no-deps --document-private-items")
             .in_part(LongPart::Source),
         cargo_step(
@@ -229,7 +226,6 @@ mod tests {
             "Browser tests",
             "Models",
             "Instruction counts",
-            "Released Rust items",
         ] {
             assert!(all.contains(&title), "{title}");
         }

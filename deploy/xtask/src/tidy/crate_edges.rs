@@ -35,6 +35,7 @@ const EDGES: [(&str, &[&str]); 15] = [
             "skep-admission",
             "skep-api",
             "skep-cipher",
+            "skep-convert",
             "skep-heap",
             "skep-frames",
             "skep-raft",

@@ -158,7 +158,7 @@ async fn create_devices(
         let identity = DeviceIdentity { cluster, node, device: DeviceId(id) };
         let options = DeviceOptions::new(device.path.clone(), identity, indexes.clone());
         let options = DeviceOptions { initialize: true, ..options };
-        DeviceStore::open_with_key(options, key.cloned())?.close().await?;
+        DeviceStore::open(options, key.cloned())?.close().await?;
     }
     Ok(())
 }

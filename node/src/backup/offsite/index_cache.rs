@@ -53,7 +53,7 @@ impl IndexCache {
         let name = format!("{} {}", target.key.fingerprint(), target.location);
         let folder = CacheFolder::lock(parent.join(hex(&hash(name.as_bytes()))))?;
         remove_unused(&parent);
-        let shared = RocksShared::new(DATABASE).ok()?;
+        let shared = RocksShared::new(DATABASE, None).ok()?;
         let rows = folder.checked(RocksStore::open(&folder.path.join(ROWS), &shared))?;
         let sample = folder.checked(draw_sample(&rows))?;
         Some(Self { rows, sample, folder })

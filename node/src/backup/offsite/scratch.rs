@@ -43,7 +43,7 @@ impl ScratchFolder {
         let mut secret = [0; 32];
         System.fill(&mut secret);
         let key = DiskKey::derive(&secret);
-        let shared = RocksShared::with_key(DATABASES, Some(key.clone()))?;
+        let shared = RocksShared::new(DATABASES, Some(key.clone()))?;
         Ok(Self { key, shared, folder, _lock: lock })
     }
 

@@ -187,6 +187,24 @@ impl ShardTransport for Devices {
         })
     }
 
+    fn put_within(
+        &self,
+        device: DeviceId,
+        record: ShardRecord,
+        _limit: crate::chunk_rpc::wire::FillLimit,
+    ) -> BoxFuture<'_, Result<(), TransportError>> {
+        self.put(device, record)
+    }
+
+    fn read_unchecked(
+        &self,
+        device: DeviceId,
+        key: ShardKey,
+        blocks: Range<u32>,
+    ) -> BoxFuture<'_, Result<ShardBlocks, TransportError>> {
+        self.read(device, key, blocks)
+    }
+
     fn stat(
         &self,
         device: DeviceId,

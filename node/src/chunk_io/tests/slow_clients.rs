@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
-use skep_api::client_connection::ClientConnection;
+use skep_admission::client_connection::ClientConnection;
 use skep_api::ports::{ByteStream, ChunkIo, ContentWriteRequest, ReadRequest};
 use skep_metadata::wire::meta::v1 as meta;
 use tokio::time::{Instant, timeout};

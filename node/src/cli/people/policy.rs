@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_api::convert::text::decode_file;
+use skep_convert::text::decode_file;
 
 use super::rest::{RestTarget, encoded, items};
 use super::table::{self, Column, count, text};

@@ -1,7 +1,7 @@
 //! The keys and values of the index.
 //!
 //! - `p`, instance id, shard index → the shard's header and location.
-//! - `g`, pool, placement group, instance id, shard index → an empty value, used for listings.
+//! - `g`, pool, placement group, instance id, shard index → an empty value, which nothing reads.
 //!
 //! Numbers in keys are big-endian, so keys sort in the order of their fields.
 
@@ -52,28 +52,13 @@ pub(super) fn instance_range(instance: InstanceId) -> (Vec<u8>, Vec<u8>) {
     (from, to)
 }
 
-pub(super) fn group_start(pg: PgId) -> Vec<u8> {
+pub(super) fn group_key(pg: PgId, key: ShardKey) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(13 + NAME_LENGTH);
     put(&mut bytes, [GROUP]);
     put(&mut bytes, pg.pool.0.to_be_bytes());
     put(&mut bytes, pg.index.to_be_bytes());
-    bytes
-}
-
-pub(super) fn group_end(pg: PgId) -> Vec<u8> {
-    let mut bytes = group_start(pg);
-    put(&mut bytes, [0xff; NAME_LENGTH + 1]);
-    bytes
-}
-
-pub(super) fn group_key(pg: PgId, key: ShardKey) -> Vec<u8> {
-    let mut bytes = group_start(pg);
     put_name(&mut bytes, key);
     bytes
-}
-
-pub(super) fn decode_group_key(key: &[u8]) -> Option<ShardKey> {
-    decode_name(key.get(13..)?)
 }
 
 pub(super) fn decode_pair(key: &[u8], value: &[u8]) -> Option<ShardHeader> {

@@ -88,18 +88,16 @@ async fn invalid_puts_are_rejected() {
 }
 
 #[tokio::test]
-async fn shards_are_listed_group_by_group() {
+async fn shards_are_listed_page_by_page() {
     let bench = TestDevice::new();
     let store = bench.open();
     for number in (0..100).rev() {
         store.put(shard(number, 50)).await.expect("stored");
     }
-    let expected: Vec<ShardHeader> =
-        (0..100).filter(|number| number % 4 == 2).map(|number| shard(number, 50).header).collect();
+    let expected: Vec<ShardHeader> = (0..100).map(|number| shard(number, 50).header).collect();
     let mut found = Vec::new();
     loop {
-        let page =
-            store.list_pg(pg(2), found.last().map(ShardHeader::key), 7).await.expect("a page");
+        let page = store.list(found.last().map(ShardHeader::key), 7).await.expect("a page");
         if page.is_empty() {
             break;
         }
@@ -107,7 +105,6 @@ async fn shards_are_listed_group_by_group() {
         found.extend(page);
     }
     assert_eq!(found, expected);
-    assert_eq!(store.list_pg(pg(9), None, 7).await.expect("a page"), []);
     let mut second = shard(6, 50);
     second.header.shard = (key(6).shard + 1) % 3;
     second.checksums = block_checksums(second.header.key().address(), &second.payload);

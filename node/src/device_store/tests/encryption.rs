@@ -100,7 +100,7 @@ async fn a_key_that_does_not_fit_is_refused_also_after_an_adoption() {
         let folder = bench.folder.path();
         let before = fs::read(bench.segment_path("small")).unwrap();
         let assert_refused = || {
-            let opened = DeviceStore::open_with_key(bench.options(), opened.map(disk_key));
+            let opened = DeviceStore::open(bench.options(), opened.map(disk_key));
             assert!(opened.unwrap_err().to_string().contains("encrypted"));
             assert!(fs::read(bench.segment_path("small")).unwrap() == before);
         };
@@ -136,7 +136,7 @@ async fn a_segment_with_another_key_is_left_alone() {
     let store = bench.open();
     store.put(shard(2, 300)).await.unwrap();
     assert!(fs::read(&path).unwrap() == foreign);
-    assert!(inspect_segment(&path).unwrap().records[0].fault.is_none());
+    assert!(inspect_segment(&path, None).unwrap().records[0].fault.is_none());
 }
 
 #[tokio::test]

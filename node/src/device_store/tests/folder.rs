@@ -5,7 +5,7 @@ use crate::device_store::adoption::AdoptError;
 
 fn refused(options: DeviceOptions) -> OpenError {
     let folder = options.folder.display().to_string();
-    let error = DeviceStore::open(options).expect_err("the folder is refused");
+    let error = DeviceStore::open(options, None).expect_err("the folder is refused");
     assert!(error.to_string().contains(&folder), "the message includes the folder: {error}");
     error
 }
@@ -87,12 +87,16 @@ async fn copy_is_refused_until_it_is_adopted() {
     let options = DeviceOptions { folder, ..bench.options() };
     assert!(matches!(refused(options.clone()), OpenError::Cloned { .. }));
     assert_eq!(adopt(&options.folder).expect("adopted"), identity());
-    let store = DeviceStore::open(options.clone()).expect("accepted");
+    let store = DeviceStore::open(options.clone(), None).expect("accepted");
     assert!(store.has_unreported_loss(), "the copy may be incomplete");
     assert!(matches!(adopt(&options.folder), Err(AdoptError::Open(OpenError::Locked { .. }))));
     assert_stored(&store, &shard(1, 100)).await;
     store.close().await.expect("closed");
-    DeviceStore::open(options).expect("it is the original now").close().await.expect("closed");
+    DeviceStore::open(options, None)
+        .expect("it is the original now")
+        .close()
+        .await
+        .expect("closed");
 }
 
 #[tokio::test]
@@ -142,7 +146,7 @@ async fn all_invalid_options_are_reported() {
         reserve_thousandths: 1000,
         ..bench.options()
     };
-    let Err(OpenError::Options(faults)) = DeviceStore::open(options) else {
+    let Err(OpenError::Options(faults)) = DeviceStore::open(options, None) else {
         panic!("refused for its options")
     };
     assert_eq!(faults.len(), 5);
@@ -177,7 +181,8 @@ async fn adoption_never_takes_one_disk_for_another() {
     assert!(matches!(adopt(folder), Err(AdoptError::NoDevice { .. })));
     assert_eq!(std::fs::read_dir(folder).expect("a folder").count(), 0);
     let identity = DeviceIdentity { device: DeviceId(13), ..identity() };
-    let store = DeviceStore::open(DeviceOptions { identity, ..other.options() }).expect("opens");
+    let store =
+        DeviceStore::open(DeviceOptions { identity, ..other.options() }, None).expect("opens");
     store.put(shard(2, 100_000)).await.expect("stored");
     store.close().await.expect("closed");
 

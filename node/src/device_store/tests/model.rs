@@ -194,10 +194,7 @@ impl Run {
                 }
             }
         }
-        let mut listed = Vec::new();
-        for group in 0..4 {
-            listed.extend(self.store().list_pg(pg(group), None, 100).await.expect("listed"));
-        }
+        let mut listed = self.store().list(None, 400).await.expect("listed");
         listed.sort_by_key(|header| header.instance.counter);
         let numbers: Vec<u64> = listed.iter().map(|header| header.instance.counter).collect();
         assert_eq!(numbers, self.model.keys().copied().collect::<Vec<_>>());

@@ -196,11 +196,7 @@ async fn torn_record_before_a_valid_one_is_quarantined() {
 }
 
 async fn listing(store: &DeviceStore) -> Vec<ShardHeader> {
-    let mut all = Vec::new();
-    for group in 0..4 {
-        all.extend(store.list_pg(pg(group), None, 10_000).await.expect("a listing"));
-    }
-    all
+    store.list(None, 10_000).await.expect("a listing")
 }
 
 #[tokio::test]
@@ -304,7 +300,7 @@ async fn segment_is_inspected_without_its_device() {
     let mut bytes = std::fs::read(&path).expect("a segment");
     bytes.extend_from_slice(b"torn");
     std::fs::write(&path, bytes).expect("written");
-    let found = inspect_with_key(&path, bench.key.as_ref()).expect("inspected");
+    let found = inspect_segment(&path, bench.key.as_ref()).expect("inspected");
     assert_eq!((found.header.device, found.header.class), (DeviceId(12), SegmentClass::Small));
     let keys: Vec<ShardKey> = found
         .records

@@ -17,14 +17,12 @@ fn open(bench: &TestDevice) -> DeviceStore {
 
 async fn listing(store: &DeviceStore) -> Vec<ShardHeader> {
     let mut all = Vec::new();
-    for group in 0..4 {
-        let mut last = None;
-        loop {
-            let page = store.list_pg(pg(group), last, 7).await.expect("a page");
-            let Some(header) = page.last() else { break };
-            last = Some(header.key());
-            all.extend(page);
-        }
+    let mut last = None;
+    loop {
+        let page = store.list(last, 7).await.expect("a page");
+        let Some(header) = page.last() else { break };
+        last = Some(header.key());
+        all.extend(page);
     }
     all
 }

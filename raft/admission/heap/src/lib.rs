@@ -1,6 +1,6 @@
 //! The process's allocator, which also counts how much memory each request holds.
 //!
-//! This crate only measures. The limit and its enforcement are in `skep_raft::fair_share`.
+//! This crate only measures. The limit and its enforcement are in `skep_admission::fair_share`.
 
 mod allocator;
 mod in_place;

@@ -15,11 +15,10 @@ state_key!(
 
 state_key!(
     /// The key of the retained outcomes of consecutive commands.
-    #[non_exhaustive]
     AnswerPageKey {
         /// The id of the session.
         session: u64,
         /// The commands' sequence numbers, divided by the size of a page.
         page: u64,
-    } in Meta, Answer as AnswerPage holds AnswerPage
+    } in Meta, AnswerPage holds AnswerPage
 );

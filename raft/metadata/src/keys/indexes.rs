@@ -8,7 +8,7 @@ use super::{Descending, state_key};
 
 state_key!(
     /// The first encoded key whose row has not been indexed yet.
-    IndexCursorKey {} in Meta, Format as IndexCursor holds Bytes
+    IndexCursorKey {} in Meta, IndexCursor holds Bytes
 );
 
 state_key!(
@@ -19,7 +19,7 @@ state_key!(
         entry: EntryId,
         workspace: RecordId,
         role: RecordId,
-    } in Meta, Grant as GrantByEntry holds ()
+    } in Meta, GrantByEntry holds ()
 );
 
 state_key!(
@@ -29,17 +29,17 @@ state_key!(
         class: u8,
         created_at: Descending,
         workspace: RecordId,
-    } in Meta, Workspace as WorkspaceByClass holds ()
+    } in Meta, WorkspaceByClass holds ()
 );
 
 state_key!(
     /// The number of workspaces in a class, unless it is 0.
-    ClassSizeKey { class: u8 } in Meta, Workspace as ClassSize holds u64
+    ClassSizeKey { class: u8 } in Meta, ClassSize holds u64
 );
 
 state_key!(
     /// The last two bytes of the id of each workspace's root that starts with `first`, sorted.
-    RootFilterKey { first: u8 } in Meta, WorkspaceByRoot as RootFilter holds Bytes
+    RootFilterKey { first: u8 } in Meta, RootFilter holds Bytes
 );
 
 state_key!(
@@ -49,7 +49,7 @@ state_key!(
         state: u8,
         since: Stamp,
         job: RecordId,
-    } in Meta, Job as JobByUser holds ()
+    } in Meta, JobByUser holds ()
 );
 
 state_key!(
@@ -58,15 +58,15 @@ state_key!(
         /// The result of `name_hash`, which different names can share.
         hash: [u8; 32],
         holder: RecordId,
-    } in Meta, User as HolderByName holds ()
+    } in Meta, HolderByName holds ()
 );
 
 state_key!(
     /// The index of the last log entry that wrote a workspace or a grant.
-    WorkspacesRevisionKey {} in Meta, Workspace as WorkspacesRevision holds u64
+    WorkspacesRevisionKey {} in Meta, WorkspacesRevision holds u64
 );
 
 state_key!(
     /// The index of the last log entry that wrote a user, a role or a user group.
-    HoldersRevisionKey {} in Meta, User as HoldersRevision holds u64
+    HoldersRevisionKey {} in Meta, HoldersRevision holds u64
 );

@@ -7,5 +7,5 @@ use super::state_key;
 
 state_key!(
     /// Indexes the personal tokens that were made from level 4 on by scope. The value is empty.
-    TokenByScopeKey { entry: EntryId, token: RecordId } in Meta, Token as TokenByScope holds ()
+    TokenByScopeKey { entry: EntryId, token: RecordId } in Meta, TokenByScope holds ()
 );

@@ -41,7 +41,7 @@ pub use files::{
     member_rights, opens_any, restrictions, restricts_alike, restricts_any, rights_in, rights_on,
     workspaces_of,
 };
-pub use heir::{Obstacle, Prospect, Succession, Surroundings, shares_that_keep_their_limits};
+pub use heir::{Obstacle, Prospect, Succession, Surroundings};
 pub use scopes::scoped_ids;
 pub use who_may::{Holder, HolderLine, Holders, who_may};
 

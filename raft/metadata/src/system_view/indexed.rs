@@ -19,7 +19,6 @@ use crate::wire::meta::v1::{JobState, WorkspaceRecord};
 
 /// Some of the workspaces in a class.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct WorkspacePage {
     /// The ids on this page, newest first.
     pub ids: Vec<RecordId>,

@@ -48,13 +48,6 @@ impl VoterTargets {
     }
 }
 
-/// Returns the number of voters that a group has with any profile in a cluster of `nodes` nodes.
-/// [`VoterTargets`] also considers the profile.
-#[must_use]
-pub fn voters_wanted(group: GroupId, nodes: usize) -> usize {
-    voters_for_parity(group, nodes, 0)
-}
-
 /// Returns the largest odd number that exceeds neither `nodes` nor the group's need. As an
 /// exception, both nodes of a two-node cluster vote.
 pub(crate) fn voters_for_parity(group: GroupId, nodes: usize, parity: u32) -> usize {

@@ -15,6 +15,7 @@ use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResponse;
 use prost::Message;
+use skep_admission::fair_share::FairShares;
 use skep_metadata::level::encode_entry_with;
 use skep_metadata::wire::meta::v1::{Batch, Outcome, Outcomes, Proposal};
 use skep_placement::ids::{NodeId, RecordId};
@@ -29,7 +30,6 @@ use crate::consensus::leadership::recent_writes::LargeWrite;
 use crate::consensus::limits;
 use crate::consensus::requests::queue_room::{QueuePlace, QueueRoom};
 use crate::consensus::transport::line::Lines;
-use crate::fair_share::FairShares;
 use crate::metrics as names;
 use crate::types::{Proposal as EntryData, Raft, TypeConfig};
 

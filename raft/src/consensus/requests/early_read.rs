@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use futures_util::future::BoxFuture;
+use skep_admission::fair_share;
 use skep_admission::out_of_line;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Answer, Query};
@@ -22,7 +23,7 @@ use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
 use crate::errors::QueryError;
-use crate::{fair_share, metrics as names};
+use crate::metrics as names;
 
 /// A read that has begun. It will see every command that was acknowledged before it began.
 #[derive(Debug)]

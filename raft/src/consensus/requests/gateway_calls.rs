@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use prost::Message;
+use skep_admission::fair_share::Meter;
 use skep_metadata::wire::meta::v1::Proposal;
 use skep_placement::ids::{Generation, GroupId, NodeId, RaftId, RecordId};
 use tokio::time::Instant;
@@ -32,7 +33,6 @@ use crate::consensus::replica::batcher::NoOutcome;
 use crate::consensus::replica::{leader_of, status};
 use crate::consensus::transport::admission::{AdmittedPeer, admit, identity_of};
 use crate::errors::QueryError;
-use crate::fair_share::Meter;
 use crate::format::raft_types::decode_log_id;
 use crate::options::PeerIdentity;
 use crate::recovery::SurveyPosition;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use prost::Message;
 use skep_admission::Limit;
+use skep_admission::fair_share::{Urgency, wait_for_turn};
 use skep_metadata::wire::meta::v1::{
     Command, OpenSession, Outcome, Proposal, SessionOpened, command, outcome,
 };
@@ -23,7 +24,6 @@ use crate::consensus::replica::batcher::NoOutcome;
 use crate::consensus::replica::leader_of;
 use crate::consensus::transport::codec::optional_node;
 use crate::errors::{ProposeError, QueryError};
-use crate::fair_share::{Urgency, wait_for_turn};
 use crate::wire::raft::v1::Status;
 
 /// The result of one attempt.

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
+use skep_admission::fair_share;
 use skep_heap::ThreadGrowth;
 use skep_metadata::query;
 use skep_metadata::state::GroupKind;
@@ -28,7 +29,6 @@ use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::consensus::replica::Replica;
 use crate::errors::QueryError;
-use crate::fair_share;
 
 impl Context {
     /// Returns a linearizable view of the system group.

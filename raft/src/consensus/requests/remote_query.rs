@@ -12,6 +12,7 @@ use std::sync::Arc;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use prost::Message;
+use skep_admission::fair_share::{self, PeerCall};
 use skep_metadata::wire::meta::v1::{Answer, Query};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::task::JoinSet;
@@ -24,7 +25,6 @@ use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::transport::codec::optional_node;
 use crate::errors::QueryError;
-use crate::fair_share::{self, PeerCall};
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{QueryReply, QueryRequest, Status};
 

@@ -51,7 +51,7 @@ pub(crate) async fn complete(
         let condition = service.pinned(pin, proof.subject(), request.condition)?;
         let request = PutRequest { expected_length: Some(size), condition, ..request };
         let body = read_parts(caller, upload, parts);
-        let stored = service.put_file_with(proof, request, extras, body, &context).await?;
+        let stored = service.put_file(proof, request, extras, body, &context).await?;
         if let Err(failure) = abort(caller, upload).await {
             tracing::debug!(%failure, "the parts of a completed upload stay until they expire");
         }

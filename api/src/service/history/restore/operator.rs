@@ -22,7 +22,6 @@ use crate::service::people::identity::record_id;
 
 /// The operator's request for a restore.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct OperatorRestore {
     /// The path to restore.
     pub path: UserPath,
@@ -46,7 +45,6 @@ impl OperatorRestore {
 
 /// The result of the operator's restore.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct RestoreOutcome {
     /// The changes. They are not counted for a job or a copy.
     pub done: Restored,
@@ -60,7 +58,6 @@ pub struct RestoreOutcome {
 
 /// A path in somebody's home, or a bucket that has come back.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct RestoreDestination {
     /// The login of the home's user, or the id of a deleted one. It is empty for a bucket.
     pub user: String,
@@ -74,7 +71,9 @@ impl Service {
     /// Restores a path with one command if possible, and otherwise queues a job.
     ///
     /// # Errors
-    /// As [`Service::restore`]; [`ErrorCode::Forbidden`] if the proof is not the operator's.
+    /// [`ErrorCode::OutsideRetention`], [`ErrorCode::Gone`] if nothing of the place is kept,
+    /// [`ErrorCode::Conflict`] if the subtree keeps changing, [`ErrorCode::Forbidden`] if the proof
+    /// is not the operator's; [`ErrorCode::IntoShares`], [`ErrorCode::Unknown`].
     pub async fn restore_as_operator(
         &self,
         proof: Authorized<Administer, Cluster>,

@@ -19,7 +19,7 @@ pub(crate) struct PeopleSheet {
 pub(crate) async fn read(caller: &Caller, workbook: Bytes) -> Result<PeopleSheet, Failure> {
     let _is_admin = caller.administer()?;
     let source = Box::pin(stream::iter([Ok(workbook)]));
-    let text = caller.service().node().run_converter(ConverterTask::FirstSheet, source).await?;
+    let text = caller.service().node().convert(ConverterTask::FirstSheet, source).await?;
     let text = String::from_utf8_lossy(&text);
     let why = "this workbook is empty, damaged or has a password; save the sheet as CSV";
     let (name, csv) = text.split_once('\n').ok_or_else(|| malformed(why))?;

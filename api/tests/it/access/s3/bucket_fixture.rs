@@ -8,8 +8,8 @@ use skep_api::error_code::Failure;
 use skep_api::ports::ClusterStatus;
 use skep_api::request::context::RequestContext;
 use skep_api::service::bucket_findings;
-use skep_api::service::restore::RestorePoint;
-use skep_api::service::restore::operator::{OperatorRestore, RestoreOutcome};
+use skep_api::service::history::restore::RestorePoint;
+use skep_api::service::history::restore::operator::{OperatorRestore, RestoreOutcome};
 
 use super::key_setup::{set_up, start};
 use super::{Office, request};

@@ -7,8 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 use serde_json::json;
 use skep_api::auth::rights::Authorized;
-use skep_api::auth::secret::Secret;
-use skep_api::request_context::RequestContext;
+use skep_api::request::context::RequestContext;
+use skep_api::secret::Secret;
 use skep_api::service::{KeySetup, set_up_key};
 use skep_metadata::wire::meta::v1::{
     ClusterCommand, CreateDatasource, Profile, cluster_command, command,
@@ -35,12 +35,14 @@ pub(super) async fn start() -> Office {
 /// Sets up `login key secret [bucket [r|rw [prefix]]]` as the operator.
 pub(super) async fn set_up(office: &Office, line: &str) -> Result<RecordId, String> {
     let mut words = line.split(' ').map(str::to_owned);
-    let mut setup = KeySetup::default();
-    setup.login = words.next().expect("a login");
-    setup.chosen = words.next().zip(words.next().map(Secret::new));
-    setup.bucket = words.next();
-    setup.is_read_only = words.next().is_some_and(|it| it == "r");
-    setup.prefix = words.next();
+    let setup = KeySetup {
+        login: words.next().expect("a login"),
+        chosen: words.next().zip(words.next().map(Secret::new)),
+        bucket: words.next(),
+        is_read_only: words.next().is_some_and(|it| it == "r"),
+        prefix: words.next(),
+        ..KeySetup::default()
+    };
     let proof = Authorized::operator(&office.node.metadata.system_stale()).expect("a proof");
     let context = RequestContext::new("setup".into(), Ipv4Addr::LOCALHOST.into());
     let made = Box::pin(set_up_key(&office.node.app, proof, setup, &context)).await;

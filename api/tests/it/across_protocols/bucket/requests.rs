@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::Request;
 use serde_json::json;
-use skep_api::service::instant;
+use skep_api::service::paths::instant;
 
 use super::steps::{Flaw, Key, Mode, Period, Policy, Rule, Way};
 use crate::across_protocols::places::Area;

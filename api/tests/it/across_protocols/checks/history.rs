@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde_json::json;
-use skep_api::service::instant;
+use skep_api::service::paths::instant;
 use skep_metadata::state::limits::HISTORY_SECONDS;
 
 use super::{Fault, Property, difference};

@@ -1,7 +1,7 @@
 //! The steps in which somebody leaves, and in which their past is restored.
 
 use serde_json::{Value, json};
-use skep_api::service::instant;
+use skep_api::service::paths::instant;
 
 use super::{Played, Player};
 use crate::across_protocols::checks::{Fault, Property};

@@ -1,7 +1,7 @@
 //! Undos and restores. Each is first tried without consent, and must then give no new readers.
 
 use serde_json::{Value, json};
-use skep_api::service::instant;
+use skep_api::service::paths::instant;
 use skep_metadata::state::limits::HISTORY_SECONDS;
 
 use super::{Played, Player};

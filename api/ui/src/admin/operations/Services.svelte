@@ -36,6 +36,8 @@
     thumbnails: t`Makes small versions of images`,
     activity: t`Turns changes into notifications`,
     shares: t`Finds shares that have stopped working`,
+    scanning: t`Scans stored files for viruses`,
+    webhooks: t`Sends changes to webhooks`,
   };
   const STATES_BY_URGENCY = ['paused', 'running', 'idle', 'silent'];
 

@@ -10,5 +10,5 @@ state_key!(
     DesktopWorkspacesKey {
         /// The id of the user.
         user: RecordId,
-    } in Meta, User as DesktopWorkspaces holds DesktopWorkspaces
+    } in Meta, DesktopWorkspaces holds DesktopWorkspaces
 );

@@ -7,16 +7,14 @@ use crate::wire::meta::v1::{FormerRows, KeptVersion, RootRules};
 
 state_key!(
     /// The key of a root's rules.
-    #[non_exhaustive]
     RootRulesKey {
         /// The id of the root folder.
         root: EntryId,
-    } in Tree, RootWithin as RootRules holds RootRules
+    } in Tree, RootRules holds RootRules
 );
 
 state_key!(
     /// The key of a noncurrent version or of a delete marker.
-    #[non_exhaustive]
     KeptKey {
         /// The id of the versioned root.
         root: EntryId,
@@ -24,12 +22,11 @@ state_key!(
         key: TerminatedName,
         /// The id of the version.
         id: Descending,
-    } in Data, Version as Kept holds KeptVersion
+    } in Data, Kept holds KeptVersion
 );
 
 state_key!(
     /// Lists the rows that a promoted version has left in the tree.
-    #[non_exhaustive]
     FormerRowsKey {
         /// The id of the versioned root.
         root: EntryId,
@@ -37,16 +34,15 @@ state_key!(
         key: TerminatedName,
         /// The id of the version.
         id: u64,
-    } in Data, Version as FormerRows holds FormerRows
+    } in Data, FormerRows holds FormerRows
 );
 
 state_key!(
     /// Holds the id of a key's version or marker `null`, if that was written during a suspension.
-    #[non_exhaustive]
     NullVersionKey {
         /// The id of the versioned root.
         root: EntryId,
         /// The S3 key.
         key: TerminatedName,
-    } in Data, Version as NullVersion holds u64
+    } in Data, NullVersion holds u64
 );

@@ -7,7 +7,6 @@ use crate::wire::meta::v1::VersionHold;
 
 state_key!(
     /// The hold on a version. It stays after it has ended, until the version is deleted.
-    #[non_exhaustive]
     HoldKey {
         /// The folder of the bucket.
         root: EntryId,
@@ -15,5 +14,5 @@ state_key!(
         key: TerminatedName,
         /// The version's id in S3.
         id: u64,
-    } in Data, Version as Hold holds VersionHold
+    } in Data, Hold holds VersionHold
 );

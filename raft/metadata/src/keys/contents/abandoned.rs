@@ -6,9 +6,8 @@ use crate::keys::state_key;
 
 state_key!(
     /// Queues an entry. For a folder, the value is the name of the last member that was queued.
-    #[non_exhaustive]
     AbandonedKey {
         /// The id of the entry.
         entry: EntryId,
-    } in Tree, Reap as Abandoned holds String
+    } in Tree, Abandoned holds String
 );

@@ -7,21 +7,18 @@ use crate::wire::meta::v1::{InfectedRecord, ScanProgress, ScannerSettings};
 
 state_key!(
     /// The key of the scanner's settings in the system group.
-    #[non_exhaustive]
-    ScannerKey {} in Meta, Organisation as Scanner holds ScannerSettings
+    ScannerKey {} in Meta, Scanner holds ScannerSettings
 );
 
 state_key!(
     /// The key of the position of a group's background scan.
-    #[non_exhaustive]
-    ScanProgressKey {} in Meta, Scrub as ScanProgress holds ScanProgress
+    ScanProgressKey {} in Meta, ScanProgress holds ScanProgress
 );
 
 state_key!(
     /// Lists a content whose verdict is "infected".
-    #[non_exhaustive]
     InfectedKey {
         /// The id of the content.
         content: ContentId,
-    } in Data, Content as Infected holds InfectedRecord
+    } in Data, Infected holds InfectedRecord
 );

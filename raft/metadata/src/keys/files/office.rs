@@ -5,5 +5,5 @@ use crate::wire::meta::v1::OfficeSettings;
 
 state_key!(
     /// The key of the settings of office editing. It is absent while that is off.
-    OfficeKey {} in Meta, Organisation as Office holds OfficeSettings
+    OfficeKey {} in Meta, Office holds OfficeSettings
 );

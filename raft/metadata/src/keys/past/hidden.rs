@@ -6,7 +6,6 @@ use crate::keys::state_key;
 
 state_key!(
     /// Lists a hidden version under its file.
-    #[non_exhaustive]
     HiddenKey {
         /// The id of the file.
         entry: EntryId,
@@ -14,12 +13,11 @@ state_key!(
         since: Stamp,
         /// The version number.
         number: u64,
-    } in Data, Version as Hidden holds ()
+    } in Data, Hidden holds ()
 );
 
 state_key!(
     /// A hidden version's position in the queue of those that wait for the history to pass them.
-    #[non_exhaustive]
     HiddenExpiryKey {
         /// The stamp at which the version was hidden.
         since: Stamp,
@@ -27,5 +25,5 @@ state_key!(
         entry: EntryId,
         /// The version number.
         number: u64,
-    } in Data, Version as HiddenExpiry holds ()
+    } in Data, HiddenExpiry holds ()
 );

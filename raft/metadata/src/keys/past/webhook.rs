@@ -10,5 +10,5 @@ state_key!(
     WebhookKey {
         /// The id of the webhook.
         webhook: RecordId,
-    } in Meta, Cluster as Webhook holds WebhookRecord
+    } in Meta, Webhook holds WebhookRecord
 );

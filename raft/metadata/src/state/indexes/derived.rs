@@ -49,7 +49,6 @@ pub(crate) enum GrantEffect {
 
 /// A set of workspaces that can be listed without reading the others. The numbers are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum WorkspaceClass {
     /// The admin workspaces in which a user may have rights without a grant.
     OpenByDefault = 1,

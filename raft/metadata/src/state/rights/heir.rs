@@ -8,12 +8,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use skep_placement::ids::{EntryId, RecordId};
+use skep_placement::ids::EntryId;
 
 use super::gate::{Person, Rules};
 use super::layers::{Evaluation, Layers};
 use super::{Principal, bits, cache};
-use crate::keys::OwnedKind;
 use crate::state::access::reach::judge;
 use crate::state::{lineage, people, read};
 use crate::store::StateError;
@@ -22,7 +21,6 @@ use crate::wire::meta::v1::{Layer, UserRecord, WorkspaceRecord, WorkspaceRoot, W
 
 /// The known facts about the place of a share's root. The default is nothing.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Surroundings {
     /// The ids from the top of the tree to the root. It is empty if the root has been deleted.
     pub chain: Vec<EntryId>,
@@ -37,7 +35,6 @@ pub struct Surroundings {
 
 /// The reason why a root would not work for an heir as it did for its owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Obstacle {
     /// The owner is an external user, whom other people's grants limit.
     ExternalOwner,
@@ -53,7 +50,6 @@ pub enum Obstacle {
 
 /// The effect of a hand-over on one root of a share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Prospect {
     /// `None` if the root goes on working.
     pub obstacle: Option<Obstacle>,
@@ -63,7 +59,6 @@ pub struct Prospect {
 
 /// The transfer of a user's shares to an heir.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct Succession<'a> {
     view: &'a SystemView,
     owner: &'a UserRecord,
@@ -256,28 +251,4 @@ impl<'a> Comparison<'a> {
             .any(|(entry, new)| !old_rows.contains_key(entry) && exceeds(*new, least));
         lifts_row || adds_row || starts.iter().any(|(old, new)| exceeds(*new, *old))
     }
-}
-
-/// Returns the shares of `owner` in which nobody would gain a right if they belonged to `heir`,
-/// wherever their roots are. [`Succession`] finds more, because it can be told where they are.
-///
-/// # Errors
-/// [`StateError`] if the state cannot be read.
-pub fn shares_that_keep_their_limits(
-    view: &SystemView,
-    owner: &UserRecord,
-    heir: &UserRecord,
-) -> Result<Vec<RecordId>, StateError> {
-    let succession = Succession::new(view, owner, heir);
-    let mut kept = Vec::new();
-    let owned = |kind| view.owned(read::stored_id(&owner.id, "a user id")?, kind);
-    for id in [owned(OwnedKind::Cell)?, owned(OwnedKind::Link)?].concat() {
-        let Some(share) = view.workspace(id)? else { continue };
-        let mut is_kept = true;
-        for root in &share.roots {
-            is_kept &= !succession.prospect(&share, root, &Surroundings::default())?.must_close;
-        }
-        kept.extend(is_kept.then_some(id));
-    }
-    Ok(kept)
 }

@@ -45,7 +45,7 @@ fn flip(path: &Path) {
 fn check_renewals(disk_key: Option<DiskKey>) {
     let folder = tempfile::tempdir().unwrap();
     let data_dir = folder.path().join("data");
-    let shared = RocksShared::with_key(RocksOptions::default(), disk_key).unwrap();
+    let shared = RocksShared::new(RocksOptions::default(), disk_key).unwrap();
     let stores = Arc::new(RocksStores::new(shared));
     let state = ReplicaState::open(data_dir.clone(), stores.clone()).unwrap();
     let identity = NodeIdentity {

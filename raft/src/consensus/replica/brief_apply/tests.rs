@@ -49,7 +49,7 @@ fn entry_of(number: u8, what: tree_command::What) -> Entry {
 #[test]
 fn the_rows_do_not_depend_on_what_is_in_memory() {
     let folder = tempfile::tempdir().unwrap();
-    let rocks = RocksStores::new(RocksShared::new(RocksOptions::default()).unwrap());
+    let rocks = RocksStores::new(RocksShared::new(RocksOptions::default(), None).unwrap());
     let tried = ReplicaState::open(folder.path().join("tried"), Arc::new(rocks)).unwrap();
     let plain = ReplicaState::open(folder.path().join("plain"), Arc::new(MemoryStores)).unwrap();
     let (writes, mut repeated) = (RecentWrites::default(), Vec::new());
@@ -109,7 +109,7 @@ fn change(number: u8) -> Entry {
 #[test]
 fn every_kind_of_change_can_be_given_up_at_any_read() {
     let folder = tempfile::tempdir().unwrap();
-    let rocks = RocksStores::new(RocksShared::new(RocksOptions::default()).unwrap());
+    let rocks = RocksStores::new(RocksShared::new(RocksOptions::default(), None).unwrap());
     let tried = ReplicaState::open(folder.path().join("tried"), Arc::new(rocks)).unwrap();
     let plain = ReplicaState::open(folder.path().join("plain"), Arc::new(MemoryStores)).unwrap();
     for number in 1..=70 {

@@ -1,7 +1,7 @@
 //! The administrator's changes through protocols other than S3.
 
 use serde_json::json;
-use skep_api::service::instant;
+use skep_api::service::paths::instant;
 
 use super::{BucketPlayer, judged};
 use crate::across_protocols::bucket::steps::{Change, Key, Who};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use http::Request;
-use skep_api::service::instant;
+use skep_api::service::paths::instant;
 
 use super::BucketPlayer;
 use crate::across_protocols::bucket::steps::{Key, Prefix, Who};
