@@ -57,7 +57,6 @@ use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, Version};
 use s3s::S3ErrorCode as Code;
 use skep_admission::boxed;
-use skep_metadata::level::Level;
 
 pub(crate) use self::address::Address;
 use self::body::RequestBody;
@@ -104,9 +103,6 @@ async fn answer(
 ) -> S3Result {
     if parts.method == Method::OPTIONS {
         return preflight(&parts);
-    }
-    if app.service().metadata().level() < Level::TWO {
-        return refuse(Code::NotImplemented, "S3 works once the cluster's upgrade is finished");
     }
     if operation::is_form(&parts.method, &parts.headers) {
         return boxed(|| form::upload(app, address, parts, body, context)).await;

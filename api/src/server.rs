@@ -42,6 +42,7 @@ pub mod health;
 mod http2;
 mod long_location;
 mod middleware;
+mod old_level;
 mod operator;
 mod peers;
 mod pooled_request;

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     DatasourceRecord, EntryPath, FolderSums, StatQuery, UserRecord, answer, query,
@@ -194,9 +193,7 @@ async fn begin_move(
 
 fn check_spread(view: &SystemView, datasource: &DatasourceRecord) -> Result<(), Failure> {
     let name = &datasource.name;
-    let why = if view.level()? < Level::FOUR {
-        "homes can move once the upgrade is finished".to_owned()
-    } else if !view.has_homes(datasource.whole())? {
+    let why = if !view.has_homes(datasource.whole())? {
         format!("{name} has no homes at its top")
     } else if !datasource.is_spread {
         format!("{name} is not spread; run `skep datasource spread {name}` first")

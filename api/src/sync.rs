@@ -23,7 +23,6 @@ use http::header::{CONTENT_TYPE, USER_AGENT, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 use percent_encoding::percent_decode_str;
-use skep_metadata::level::Level;
 use skep_metadata::state::name::folded_login;
 
 use self::refusal::NamedPaths;
@@ -100,10 +99,7 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     // Desktops do not read the id of a transfer's result.
     let target = (is_transfer && !is_desktop(&caller)).then(|| path::destination(&parts));
     let named = NamedPaths::of(address, &parts);
-    // Below level 3, any rename can begin a save, and sync clients send unrelated ones in a row.
-    let may_save = caller.service().metadata().level() >= Level::THREE;
-    let saver = if may_save { caller.clone().saving_in_steps() } else { caller.clone() };
-    match serve(saver, parts, body).await {
+    match serve(caller.clone().saving_in_steps(), parts, body).await {
         Ok(mut response) => {
             if let Some(Ok(target)) = target.filter(|_| response.status().is_success())
                 && let Err(failure) =

@@ -57,6 +57,19 @@ pub mod wire {
     tonic::include_proto!("skep.admin.v1");
 }
 
+/// The calls with a view that an old cluster may need in order to rise. The API decides which REST
+/// calls are among them.
+const CALLS_AT_ANY_LEVEL: [&str; 8] = [
+    "call_rest",
+    "check_stop",
+    "create_join_token",
+    "debug_chunk",
+    "list_datasources",
+    "list_unreadable",
+    "plan_backup",
+    "upgrade",
+];
+
 /// The dependencies of the admin service. Another crate gets them from [`AdminParts::of`].
 #[derive(Clone)]
 pub struct AdminParts {
@@ -157,7 +170,15 @@ impl AdminParts {
             RequestContext::new(admit(request, name)?.into(), IpAddr::V4(Ipv4Addr::LOCALHOST));
         let view =
             self.metadata.system(context.deadline()).await.map_err(|error| status(error.into()))?;
+        if !CALLS_AT_ANY_LEVEL.contains(&name) {
+            self.check_level()?;
+        }
         Ok(AdminCall { context, view })
+    }
+
+    /// Refuses a call while the cluster must still rise.
+    fn check_level(&self) -> Result<(), Status> {
+        self.metadata.level_refusal().map_or(Ok(()), |why| Err(Status::unavailable(why)))
     }
 }
 
@@ -257,7 +278,9 @@ macro_rules! calls {
                 &self,
                 request: Request<wire::OffsiteRequest>,
             ) -> Result<Response<wire::OffsiteReply>, Status> {
-                self.parts()?.offsite(request).await.map(Response::new)
+                let parts = self.parts()?;
+                parts.check_level()?;
+                parts.offsite(request).await.map(Response::new)
             }
 
             type ExportGroupStream = backup::Pages;

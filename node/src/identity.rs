@@ -427,6 +427,11 @@ pub(crate) fn read_key_fingerprint(folder: &Path) -> Result<Option<String>, Iden
     Ok(FolderNeeds::of(folder)?.key_fingerprint)
 }
 
+/// Reads a folder's level without locking it.
+pub(crate) fn read_level(folder: &Path) -> Result<Level, IdentityError> {
+    Ok(FolderNeeds::of(folder)?.level)
+}
+
 fn read_with_needs(folder: &Path) -> Result<Option<(StoredIdentity, FolderNeeds)>, IdentityError> {
     let path = folder.join(IDENTITY_FILE);
     let Some(text) = durable_file::read(&path, FILE_BYTES_MAX)? else {

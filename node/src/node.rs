@@ -238,6 +238,8 @@ impl Node {
             tracing::warn!("{shortage}");
         }
         open_files::make_room_for(&mut config.limits)?;
+        let beside_old = crate::upgrade::old_peers::refuse(&config).await;
+        beside_old.map_err(|error| NodeStartError::Refused(error.to_string()))?;
         let mut base = NodeBase::of(config)?;
         copy_check::refuse_copy(&base).await?;
         let api_tls = base.https.clone().map(ServedCertificate::server_config).transpose()?;

@@ -353,7 +353,8 @@ impl ConnectionGate {
     /// Serves a line. Consensus checks the sender of each call on it again.
     async fn serve_line(&self, node: NodeId, mut stream: TlsStream<BufferedSocket>) {
         let metadata = self.lines.as_ref().filter(|_| (self.admission)(node).is_ok());
-        let admits = |version: &str| metadata.is_some_and(|it| it.level().admit(version).is_ok());
+        let admits =
+            |version: &str| metadata.is_some_and(|it| it.level().admit_peer(version).is_ok());
         let greeted = timeout(FIRST_BYTE_TIMEOUT, line_greeting::answer(&mut stream, admits)).await;
         if let (Ok(Ok(true)), Some(metadata)) = (greeted, metadata) {
             metadata.serve_line(PeerIdentity { node }, stream).await;

@@ -129,7 +129,11 @@ impl Storage {
             Arc::clone(&transport),
             chunks.clone(),
         );
-        tasks.spawn("collection", collect.run(metadata.clone(), tasks.stopping()));
+        tasks.spawn_when_served(
+            "collection",
+            metadata,
+            collect.run(metadata.clone(), tasks.stopping()),
+        );
         let sweep = SweepWorker::new(
             Arc::new(metadata.clone()),
             maps.clone(),
@@ -137,7 +141,7 @@ impl Storage {
             collection.orphan_after,
         );
         let sweep = sweep.following(local.clone(), health.clone());
-        tasks.spawn("sweep", sweep.run(metadata.clone(), tasks.stopping()));
+        tasks.spawn_when_served("sweep", metadata, sweep.run(metadata.clone(), tasks.stopping()));
         let placement =
             PlacementWorker::new(metadata.clone(), maps.clone(), health.clone(), healing_grace);
         spawn_until_stopped(tasks, "placement", placement.run());
@@ -157,7 +161,7 @@ impl Storage {
             spawn_until_stopped(tasks, name, worker.run(led.clone()));
         }
         let purging = purge::run(groups(), maps(), self.health.clone(), led.clone());
-        spawn_until_stopped(tasks, "purge", purging);
+        tasks.spawn_when_served("purge", metadata, until_stopped(tasks, purging));
         let counting = exposure::run(groups(), maps(), self.health.clone(), led);
         spawn_until_stopped(tasks, "silent shards", counting);
     }
@@ -171,13 +175,17 @@ impl Storage {
     ) {
         let scrub =
             ScrubWorker::new(metadata.clone(), self.maps.clone(), self.chunks.clone(), period);
-        spawn_until_stopped(tasks, "replica check", scrub.clone().start_comparisons());
-        spawn_until_stopped(tasks, "scrub", scrub.check_shards());
+        tasks.spawn_when_served(
+            "replica check",
+            metadata,
+            until_stopped(tasks, scrub.clone().start_comparisons()),
+        );
+        tasks.spawn_when_served("scrub", metadata, until_stopped(tasks, scrub.check_shards()));
         spawn_until_stopped(tasks, "lost records", loss::run(metadata.clone(), self.local.clone()));
         let transport = Arc::clone(&self.transport);
         let checking =
             index_check::run(metadata.clone(), self.maps.clone(), self.local.clone(), transport);
-        spawn_until_stopped(tasks, "index check", checking);
+        tasks.spawn_when_served("index check", metadata, until_stopped(tasks, checking));
     }
 
     /// Shuts down chunk I/O and closes the devices. The workers must already have been joined.
@@ -206,8 +214,16 @@ fn spawn_until_stopped(
     name: &'static str,
     work: impl Future<Output = ()> + Send + 'static,
 ) {
-    let (stop, work) = (tasks.stopping(), Box::pin(work));
-    tasks.spawn(name, async move { stop.run_until_cancelled(work).await.unwrap_or_default() });
+    tasks.spawn(name, until_stopped(tasks, work));
+}
+
+fn until_stopped<Work: Future<Output = ()>>(
+    tasks: &Tasks,
+    work: Work,
+) -> impl Future<Output = ()> + use<Work> {
+    let stop = tasks.stopping();
+    let work = Box::pin(work);
+    async move { stop.run_until_cancelled(work).await.unwrap_or_default() }
 }
 
 /// Forwards corruption that devices detect to the repair queue.

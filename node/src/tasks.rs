@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use skep_admission::out_of_line;
+use skep_raft::handle::Metadata;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -60,6 +61,29 @@ impl Tasks {
     pub fn spawn(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
         // One type for all tasks saves compiling the runtime's code for each.
         self.spawn_boxed(name, out_of_line::boxed(|| work));
+    }
+
+    /// Like [`Tasks::spawn`] for work that must not begin until an old cluster has risen.
+    pub(crate) fn spawn_when_served(
+        &self,
+        name: &'static str,
+        metadata: &Metadata,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.spawn_boxed(name, self.when_served(metadata.clone(), out_of_line::boxed(|| work)));
+    }
+
+    fn when_served(
+        &self,
+        metadata: Metadata,
+        work: BoxFuture<'static, ()>,
+    ) -> BoxFuture<'static, ()> {
+        let stop = self.stopping();
+        Box::pin(async move {
+            if stop.run_until_cancelled(metadata.wait_until_served()).await.is_some() {
+                work.await;
+            }
+        })
     }
 
     fn spawn_boxed(&self, name: &'static str, work: BoxFuture<'static, ()>) {

@@ -1,4 +1,4 @@
-//! Rolling upgrades: reports, holds and raises the cluster's level. See `docs/design/levels.md`.
+//! Upgrades: reports, holds and raises the cluster's level. See `docs/design/levels.md`.
 //!
 //! Invariants:
 //! - The level rises only after every member's data folder has durably risen to it, so an older
@@ -8,6 +8,7 @@
 
 mod automatic;
 mod callers;
+pub(crate) mod old_peers;
 mod status;
 
 use std::sync::{Arc, Weak};
@@ -15,7 +16,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_api::error_code::Failure;
-use skep_metadata::level::Level;
+use skep_metadata::level::{HOLD, Level};
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{self as meta, Command, cluster_command};
@@ -36,9 +37,6 @@ pub(crate) use status::{MemberLevels, UpgradeStatus, warning};
 
 /// The lag up to which a voter counts towards a quorum when another node is about to stop.
 pub(crate) const VOTER_LAG_MS_MAX: u64 = 2_000;
-/// A hold is stored as the pause of a worker with this name. Release 0.1.0 replicates that setting
-/// and ignores it, so a hold survives going back.
-const HOLD: &str = "upgrade";
 /// The time that a member has to report or raise the level of its folder.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(6);
 

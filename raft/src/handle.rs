@@ -203,6 +203,25 @@ impl Metadata {
         self.context.directory().level
     }
 
+    /// Returns the reason why this node must not act for clients at the level that it knows, if any.
+    #[must_use]
+    pub fn level_refusal(&self) -> Option<String> {
+        let directory = self.context.directory();
+        let too_old = directory.level.check_served().err()?;
+        Some(if directory.nodes.is_empty() {
+            "this node has not received the cluster's metadata yet".to_owned()
+        } else {
+            too_old.to_string()
+        })
+    }
+
+    /// Waits until this node knows a level at which it serves clients.
+    pub async fn wait_until_served(&self) {
+        while self.level().check_served().is_err() {
+            tokio::time::sleep(crate::consensus::limits::RECONCILER_STEP_PAUSE).await;
+        }
+    }
+
     /// Returns the id of this node.
     #[must_use]
     pub fn node(&self) -> NodeId {

@@ -179,8 +179,7 @@ impl Caller {
 
     /// Marks a request whose copy stands in for a move, so that the files keep their ETags.
     pub(crate) fn keeping_version_ids(mut self) -> Self {
-        self.context.keeps_version_ids =
-            self.service().metadata().level() >= skep_metadata::level::Level::THREE;
+        self.context.keeps_version_ids = true;
         self
     }
 

@@ -4,7 +4,6 @@
 //! - What a connector has taken away always goes. An account whose update is refused is suspended.
 //! - A sign-in only suspends, which a later one undoes. Only a synchronization revokes tokens.
 
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::connector_command::What;
 use skep_metadata::wire::meta::v1::{
@@ -105,15 +104,11 @@ impl ConnectorAccounts<'_> {
         self.suspend(&user, SuspendAccount { problem, ..SuspendAccount::default() }).await
     }
 
-    /// Below level 3, an account can be closed only as a leaver's, which revokes its tokens.
     pub(super) async fn suspend(
         &self,
         user: &UserRecord,
         suspension: SuspendAccount,
     ) -> Result<(), Failure> {
-        if self.service.metadata().level() < Level::THREE {
-            return if user.disabled { Ok(()) } else { self.disable_leaver(user).await };
-        }
         let is_known = user.connected.as_ref().is_some_and(|it| it.problem == suspension.problem);
         if user.disabled && is_known && !suspension.demote && suspension.lost_roles.is_empty() {
             return Ok(());

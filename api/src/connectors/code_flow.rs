@@ -11,7 +11,6 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::FutureExt;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use tokio::time::Instant;
 
@@ -87,11 +86,7 @@ impl CodeFlow {
     }
 
     /// Returns the end of the cookie's name, which sets it apart from a browser's other sign-ins.
-    /// During an upgrade it is empty, because the answer may reach a node that knows only one name.
-    pub(crate) fn cookie_suffix(&self, app: &App) -> String {
-        if app.service().metadata().level() < Level::THREE {
-            return String::new();
-        }
+    pub(crate) fn cookie_suffix(&self) -> String {
         format!("_{:.8}", self.derived("cookie"))
     }
 

@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{Actor, ConfirmPerson, PutRole, RoleRecord, identity_command};
 
 use super::accounts::ConnectorAccounts;
@@ -37,9 +36,6 @@ impl<'a> RoleLabels<'a> {
     /// Relabels the roles of these people's groups that have been renamed, and notes their names.
     pub(super) async fn follow(&mut self, people: &[OutsidePerson]) -> Result<(), Failure> {
         let accounts = self.accounts;
-        if accounts.service.metadata().level() < Level::THREE {
-            return Ok(());
-        }
         let mut names = BTreeMap::new();
         for person in people {
             names.extend(person.groups.iter().map(|group| group.own_role()));

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::connector_command::What;
 use skep_metadata::wire::meta::v1::{ConnectorRecord, DeleteConnector, GroupRole, PutConnector};
 use utoipa::ToSchema;
@@ -199,10 +198,6 @@ impl ConnectorDraft {
     }
 
     fn check_directory(&self, caller: &Caller, name: &str) -> Result<(), Failure> {
-        if self.settings.has_directory() && caller.service().metadata().level() < Level::THREE {
-            let why = "Directory: finish the upgrade first; see `skep upgrade status`";
-            return Err(Failure::new(ErrorCode::Conflict, why));
-        }
         if self.settings.directory == name {
             let why = "Directory: a connector cannot name itself";
             return Err(Failure::new(ErrorCode::BadRequest, why));

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::ROLES_PER_USER_MAX;
 use skep_metadata::state::name::folded_login;
 use skep_metadata::wire::meta::v1::{ConfirmPerson, GroupRole, NamedAccount, UserRecord};
@@ -232,9 +231,7 @@ impl Statement {
         full_name: String,
     ) {
         let id = id_bytes(accounts.service.draw_id());
-        let label_follows = accounts.service.metadata().level() >= Level::THREE;
-        let full_name = if label_follows { full_name } else { String::new() };
-        self.confirm.roles.push(GroupRole { key, label, id, label_follows, full_name });
+        self.confirm.roles.push(GroupRole { key, label, id, label_follows: true, full_name });
     }
 
     /// Returns the roles that the connector has given so far.

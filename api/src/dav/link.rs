@@ -8,7 +8,6 @@ use bytes::Bytes;
 use http::header::{ALLOW, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, Method};
-use skep_metadata::level::Level;
 
 use super::{absent, entry, error_response, folder, path, propfind, put};
 use crate::app::visit::Visit;
@@ -51,9 +50,6 @@ pub(crate) async fn serve(visit: &Visit, parts: &Parts, body: Body) -> Result<Re
 ///
 /// Only a visitor who has sent no cookie is known by their address and program.
 fn visitor_marks(visit: &Visit, path: &UserPath) -> Vec<Bytes> {
-    if visit.caller.service().metadata().level() < Level::THREE {
-        return Vec::new();
-    }
     let file = format!("{} {path}", visit.link.address);
     let mark =
         |who: &[u8], detail: &[u8]| Bytes::copy_from_slice(&hash(&[file.as_bytes(), who, detail]));

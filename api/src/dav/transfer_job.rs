@@ -22,7 +22,6 @@ use crate::limits;
 use crate::request::conditions::RequestConditions;
 use crate::request::context::RequestContext;
 use crate::service::files::locks::{ConditionCheck, LockAccess};
-use crate::service::files::saves::check_arrival_by_job;
 use crate::service::files::tree::StatRequest;
 use crate::service::jobs::{
     TransferSources, failure_of, has_failed_cleanly, has_overwritten, has_skipped, job_id, job_name,
@@ -46,12 +45,6 @@ pub(super) async fn transfer_as_job(
     let context = context(caller).continued();
     let was_free = target_is_free(caller, transfer, &context).await?;
     let context = check_conditions(caller, kind, from, transfer, parts).await?;
-    if was_free {
-        let source = caller.at::<ReadTree>(from)?;
-        let target = caller.at::<WriteTree>(&transfer.to)?;
-        let keeps_lineage = kind == TransferMethod::Move || source.subject().instant() != 0;
-        Box::pin(check_arrival_by_job(caller, source, &target, keeps_lineage)).await?;
-    }
     let ended = run_job(caller, kind, from, transfer, &context).await?;
     answer_of(&ended, was_free, transfer)
 }

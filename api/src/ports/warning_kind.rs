@@ -107,6 +107,8 @@ kinds! {
         "the cluster's certificate for node {node} {end}: its log says why it was not renewed";
     UpgradeUnfinished upgrade_unfinished() Fault
         "an upgrade is not finished; see `skep upgrade status`";
+    NotServed not_served(reason) Critical
+        "{reason}";
     WorkerPaused worker_paused(name) Fault
         "the worker {name} is paused; `skep worker resume {name}` lets it continue";
 

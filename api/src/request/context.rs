@@ -56,8 +56,7 @@ pub struct RequestContext {
     pub even_if_frozen: bool,
     /// The start of the request, if it may be a step of a save in several steps.
     pub(crate) save_step_at: Option<Instant>,
-    /// True if copied files keep their ETags, because the copy stands in for a move. This needs
-    /// level 3.
+    /// True if copied files keep their ETags, because the copy stands in for a move.
     pub(crate) keeps_version_ids: bool,
     /// Present if the request names a path in a sync folder.
     pub(crate) sync: Option<Arc<SyncRequest>>,

@@ -5,7 +5,6 @@ use std::time::Duration;
 use axum::extract::State;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::Precondition;
 use utoipa::ToSchema;
 
@@ -95,7 +94,7 @@ pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> Rest
     let mut places = Vec::with_capacity(message.operations.len());
     let (mut tree, mut content) = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());
     for (place, operation) in message.operations.iter().enumerate() {
-        let step = step_of(caller.view(), &mut tree, &mut content, operation)
+        let step = step_of(&mut tree, &mut content, operation)
             .map_err(|failure| failure.at(&format!("Operations[{place}]")))?;
         places.push(step.final_place().clone());
         steps.push(step);
@@ -113,7 +112,6 @@ fn wait_for(steps: usize) -> Duration {
 }
 
 fn step_of(
-    view: &SystemView,
     tree: &mut Proofs<'_, WriteTree>,
     content: &mut Proofs<'_, WriteContent>,
     operation: &BatchOperation,
@@ -134,7 +132,7 @@ fn step_of(
         }),
         "MOVE" => {
             let from = tree.at(&path)?;
-            let target = spelling::target(view, from.subject(), operation.target.parse()?)?;
+            let target = spelling::target(from.subject(), operation.target.parse()?);
             let to = Box::new(tree.at(&target)?);
             Ok(Step::Move { from, to, overwrite: operation.overwrite, condition })
         }

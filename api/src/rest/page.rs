@@ -151,7 +151,7 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         duties: DutyName::of_all(duties::held(caller.view(), caller.who())?),
         quota_bytes: caller.who().quota().0.to_string(),
         workspaces: workspaces.collect(),
-        organisation: organisation::OrganisationMessage::of(&caller, stored),
+        organisation: organisation::OrganisationMessage::of(stored),
         shades: shades.map(|(name, value)| (name.to_owned(), value)).collect(),
         language: language.to_owned(),
         languages: Language::tags().into_iter().map(str::to_owned).collect(),

@@ -196,7 +196,7 @@ impl Address {
 
 fn has_exact_keys(view: &SystemView, path: &str) -> Result<bool, Failure> {
     let workspace = view.shared_workspace_by_slug(path.split('/').next().unwrap_or_default())?;
-    workspace.map_or(Ok(false), |workspace| spelling::has_exact_keys(view, &workspace))
+    Ok(workspace.is_some_and(|workspace| spelling::has_exact_keys(&workspace)))
 }
 
 fn is_s3(request: &Request) -> bool {

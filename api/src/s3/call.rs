@@ -35,7 +35,7 @@ impl Call {
 
     /// Returns the version that the query selects, or `None` for the current one.
     pub(super) fn version(&self) -> S3Result<Option<VersionId>> {
-        version_id::parse(&self.caller, self.parameters.get("versionId"))
+        version_id::parse(self.parameters.get("versionId"))
     }
 
     /// Returns the header that names the version `id`, or else repeats that of the query.

@@ -5,7 +5,6 @@
 
 use http::HeaderMap;
 use s3s::S3ErrorCode as Code;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{CurrentRecord, Precondition, RemoveKey};
 use skep_placement::ids::VersionId;
 
@@ -78,7 +77,7 @@ impl<'a> ExpectedObject<'a> {
             && let Some(found) = Box::pin(objects::versioned::find(caller, object, version)).await?
         {
             found.record.iter().try_for_each(|record| self.compare(record))?;
-            if removal.object_id.is_some() && caller.service().metadata().level() >= Level::FOUR {
+            if removal.object_id.is_some() {
                 // No version has the highest id.
                 removal.object_id = Some(found.version.map_or(u64::MAX, |it| it.id));
                 removal.is_exact_id = true;

@@ -51,8 +51,7 @@ pub(super) async fn open_source(call: &Call) -> S3Result<StoredObject> {
     }
     let caller = call.caller.as_if("GET", &address.gate_path())?;
     address.check_bucket(&caller)?;
-    let request =
-        OpenRequest { version: version_id::parse(&caller, version)?, ..OpenRequest::default() };
+    let request = OpenRequest { version: version_id::parse(version)?, ..OpenRequest::default() };
     let source = match StoredObject::open(&caller, &address, request).await {
         Err(S3Failure { code: Code::MethodNotAllowed, .. }) => {
             return refuse(Code::InvalidRequest, "the source of a copy cannot be a delete marker");

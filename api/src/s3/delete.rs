@@ -97,8 +97,7 @@ async fn remove_named(call: &Call, named: &ObjectIdentifier) -> Removed {
         size: named.size.map(i64::cast_unsigned),
         modified_seconds: modified.map(|time| time.unix_timestamp().cast_unsigned()),
     };
-    let version =
-        version_id::parse(&caller, named.version_id.as_deref().filter(|id| !id.is_empty()))?;
+    let version = version_id::parse(named.version_id.as_deref().filter(|id| !id.is_empty()))?;
     remove(call, &caller, &address, version, &expected).await
 }
 

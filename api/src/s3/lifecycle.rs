@@ -7,7 +7,6 @@ use axum::response::IntoResponse;
 use http::{HeaderMap, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use s3s::S3ErrorCode as Code;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::set_root_rules::Part;
 use skep_metadata::wire::meta::v1::{Entry, ExpiryNotice, ExpiryRules};
 
@@ -57,8 +56,7 @@ pub(super) async fn delete(call: &Call) -> S3Result {
 }
 
 fn can_have_rules(call: &Call) -> S3Result<bool> {
-    Ok(call.caller.service().metadata().level() >= Level::THREE
-        && !call.address.is_joint()
+    Ok(!call.address.is_joint()
         && buckets::is_bucket(&*buckets::find(&call.caller, &call.address.bucket)?))
 }
 

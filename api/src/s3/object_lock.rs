@@ -6,7 +6,6 @@ mod values;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode};
 use s3s::S3ErrorCode as Code;
-use skep_metadata::level::Level;
 use skep_metadata::state::object_id;
 use skep_metadata::wire::meta::v1::{
     HoldChange, LegalHold, LockRule, RetentionMode, RootRules, SetHold, VersionHold,
@@ -39,9 +38,7 @@ pub(super) fn obeys(call: &Call, name: &str) -> bool {
         }
         _ => false,
     };
-    is_known
-        && call.headers.contains_key(name)
-        && call.caller.service().metadata().level() >= Level::THREE
+    is_known && call.headers.contains_key(name)
 }
 
 /// Returns true if `CreateBucket` asks for object lock.

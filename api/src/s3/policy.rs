@@ -9,7 +9,6 @@ use axum::response::IntoResponse;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use s3s::S3ErrorCode as Code;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
 
 use super::body::RequestBody;
@@ -22,12 +21,6 @@ use crate::service::objects::{buckets, public};
 
 pub(super) async fn put(call: &Call, body: &mut RequestBody) -> S3Result {
     let name = &call.address.bucket;
-    if call.caller.service().metadata().level() < Level::THREE {
-        return refuse(
-            Code::NotImplemented,
-            "policies work once the cluster's upgrade is finished",
-        );
-    }
     if !buckets::is_bucket(workspace(call)?.as_ref()) {
         let why = "only a bucket from CreateBucket can have a policy; create a public link instead";
         return refuse(Code::NotImplemented, why);

@@ -2,7 +2,6 @@
 
 use http::HeaderMap;
 use s3s::S3ErrorCode as Code;
-use skep_metadata::level::Level;
 use skep_metadata::state::object_id;
 pub(super) use skep_metadata::state::object_id::text as shown;
 use skep_metadata::wire::meta::v1::Entry;
@@ -10,21 +9,19 @@ use skep_placement::ids::VersionId;
 
 use super::call::set_header;
 use super::failure::{S3Result, refuse};
-use crate::app::Caller;
 
 pub(super) const HEADER: &str = "x-amz-version-id";
 pub(super) const MARKER_HEADER: &str = "x-amz-delete-marker";
 pub(super) const NULL: &str = "null";
 
-/// Parses an id. Below level 3 no bucket is versioned, so `null` is always the current version.
-pub(super) fn parse(caller: &Caller, text: Option<&str>) -> S3Result<Option<VersionId>> {
+/// Parses an id.
+pub(super) fn parse(text: Option<&str>) -> S3Result<Option<VersionId>> {
     let Some(text) = text else { return Ok(None) };
     let id = match uuid::Uuid::try_parse(text) {
         Ok(id) => VersionId(id.into_bytes()),
         Err(_) if text != NULL => {
             return refuse(Code::InvalidArgument, format!("{text:?} is not a version id"));
         }
-        Err(_) if caller.service().metadata().level() < Level::THREE => return Ok(None),
         Err(_) => object_id::to_version(object_id::NULL),
     };
     Ok(Some(id))

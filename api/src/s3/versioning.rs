@@ -4,7 +4,6 @@ use axum::response::IntoResponse;
 use http::StatusCode;
 use roxmltree::Node;
 use s3s::S3ErrorCode as Code;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::set_root_rules::Part;
 
 use super::body::RequestBody;
@@ -42,10 +41,6 @@ pub(super) async fn put(call: &Call, body: &mut RequestBody) -> S3Result {
         SentStatus::Enabled => Part::Versioned(true),
         SentStatus::Suspended if rules_of(call).await?.lock.is_some() => {
             return refuse(Code::InvalidBucketState, STAYS_VERSIONED);
-        }
-        SentStatus::Suspended if caller.service().metadata().level() < Level::FOUR => {
-            let why = "versioning can be suspended once the cluster's upgrade is finished";
-            return refuse(Code::NotImplemented, why);
         }
         SentStatus::Suspended => Part::Suspended(true),
     };

@@ -7,7 +7,6 @@ use s3s::dto::{
     ObjectVersionStorageClass,
 };
 use s3s::xml::{SerResult, Serializer};
-use skep_metadata::level::Level;
 use skep_metadata::state::object_id;
 use skep_metadata::wire::meta::v1::{KeyPage, KeysQuery, ListedKey};
 use skep_placement::ids::VersionId;
@@ -62,21 +61,19 @@ async fn page(
     version: Option<&str>,
 ) -> S3Result<KeyPage> {
     let limit = options.limit();
-    let after = version_id::parse(&call.caller, version)?;
-    let level = call.caller.service().metadata().level();
-    let with_versions = level >= Level::THREE;
-    let after_id = after.and_then(|it| object_id::of_version(&it.0)).filter(|_| with_versions);
+    let after = version_id::parse(version)?;
+    let after_id = after.and_then(|it| object_id::of_version(&it.0));
     let after_id = after_id.unwrap_or(object_id::NULL);
     let mut keys = Vec::new();
     if version.is_some() && after_id == object_id::NULL && key.starts_with(&*options.prefix) {
         keys = older(call, key, after, limit + 1).await?;
     }
-    let is_after_null = version == Some(version_id::NULL) && level >= Level::FOUR;
+    let is_after_null = version == Some(version_id::NULL);
     let start = KeysQuery {
         after: key.to_owned(),
         after_id,
         is_after_null,
-        with_versions,
+        with_versions: true,
         ..KeysQuery::default()
     };
     let page = options.page_from(call, start).await?;

@@ -4,7 +4,6 @@ use std::net::Ipv6Addr;
 
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     ClusterCommand, ContentCommand, InfectedContent, ScannerSettings, answer, cluster_command,
@@ -248,10 +247,6 @@ fn shown(settings: ScannerSettings) -> ScanSettings {
 
 async fn propose(caller: &Caller, what: cluster_command::What) -> Result<(), Failure> {
     let proof = caller.administer()?;
-    if caller.service().metadata().level() < Level::FOUR {
-        let why = "virus scanning needs level 4; finish the upgrade of the cluster first";
-        return Err(Failure::new(ErrorCode::Conflict, why));
-    }
     let what = command::What::Cluster(ClusterCommand { what: Some(what) });
     let context = caller.context().continued();
     caller.service().propose(&proof, GroupId::SYSTEM, what, &context).await.map(drop)

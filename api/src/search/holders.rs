@@ -7,7 +7,6 @@
 
 use std::collections::BTreeMap;
 
-use skep_metadata::level::Level;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{MemberRole, NodeState};
@@ -25,12 +24,10 @@ pub(super) struct IndexHolders {
 }
 
 impl IndexHolders {
-    /// Leaves out the nodes of release 0.1.0, which answer no other node's search.
     pub(super) fn read(view: &SystemView) -> Result<Self, StateError> {
         let mut holders = Self::default();
         for node in view.nodes()? {
-            if node.state() != NodeState::Removed && Level::announced_in(&node.version) > Level::ONE
-            {
+            if node.state() != NodeState::Removed {
                 holders.loads.insert(NodeId(node.id), 0);
             }
         }

@@ -32,10 +32,14 @@ pub(crate) fn routes() -> Router<App> {
 /// queue behind other strangers, or a load balancer would take a working node out of service. A
 /// flood of them is still slowed down, by the pacing of its connections.
 pub(crate) fn is_probe(path: &str, peer: Option<IpAddr>, client: IpAddr) -> bool {
+    is_check(path) && peer.is_some_and(|peer| peer.to_canonical() == client.to_canonical())
+}
+
+/// Returns true for the path of a health check.
+pub(super) fn is_check(path: &str) -> bool {
     let alias = path.strip_prefix("/minio/health/");
-    (matches!(path, "/healthz" | "/readyz")
-        || matches!(alias, Some("live" | "ready" | "cluster" | "cluster/read")))
-        && peer.is_some_and(|peer| peer.to_canonical() == client.to_canonical())
+    matches!(path, "/healthz" | "/readyz")
+        || matches!(alias, Some("live" | "ready" | "cluster" | "cluster/read"))
 }
 
 /// Reports that the process is alive.

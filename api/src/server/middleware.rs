@@ -23,7 +23,7 @@ use super::random_stock::RandomStock;
 use super::request_span::SpanFields;
 use super::responder::{RequestSource, Responder};
 use super::routing::{Routes, state_length};
-use super::{early_body, health, long_location, response_budget};
+use super::{early_body, health, long_location, old_level, response_budget};
 use crate::app::refusals::Refused;
 use crate::app::{App, remote_or_unspecified};
 use crate::auth::gate::admit_stranger;
@@ -112,10 +112,12 @@ impl Middleware {
         });
         let path = fields.uri.path();
         let interface = if s3_address.is_some() { Interface::S3 } else { Interface::of_path(path) };
-        let admitted = admit_stranger(app, &context).map_err(RestFailure);
         let peer = source.peer;
         // An S3 request may name its bucket in the host.
         let full_path = if s3_address.is_some() { context.facts.path.as_str() } else { path };
+        let admitted = admit_stranger(app, &context)
+            .and_then(|()| old_level::check(app, &context, s3_address.is_none().then_some(path)))
+            .map_err(RestFailure);
         let guess = self.guesses.guess(&request, full_path, has_whole_body);
         read_ids.guess(guess.groups.clone());
         let answer = async {

@@ -13,11 +13,10 @@ pub(crate) mod refused_item;
 pub(crate) mod syntax;
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::rights::Resource;
 use skep_metadata::wire::meta::v1::{
-    AuditField, AuditPage, AuditQuery, AuditRecord, AuditSearch, AuditSettings, IdentityCommand,
-    Origin, Query, answer, command, identity_command, query,
+    AuditPage, AuditQuery, AuditRecord, AuditSearch, AuditSettings, IdentityCommand, Origin, Query,
+    answer, command, identity_command, query,
 };
 use skep_placement::ids::GroupId;
 
@@ -99,15 +98,7 @@ impl Service {
         (after_index, after_sub): LinePosition,
         context: &RequestContext,
     ) -> Result<(AuditPage, u64), Failure> {
-        let mut search = search.clone();
-        if self.metadata().level() < Level::TWO {
-            // A group at level 1 finds the item itself, but nothing below it.
-            let terms = search.clauses.iter_mut().flat_map(|clause| &mut clause.terms);
-            for term in terms.filter(|term| term.field() == AuditField::Within) {
-                term.set_field(AuditField::Entry);
-            }
-        }
-        let (search, limit) = (Some(search), limits::AUDIT_LINES_PER_QUERY);
+        let (search, limit) = (Some(search.clone()), limits::AUDIT_LINES_PER_QUERY);
         let what = Some(query::What::Audit(AuditQuery { search, after_index, after_sub, limit }));
         let question = Query { what, ..Query::default() };
         let answer = self.metadata().query(group, question, context.continued().deadline()).await?;

@@ -265,7 +265,7 @@ impl Service {
             implicit_parents: extras.implicit_parents,
             visitor_marks: extras.visitor_marks.clone(),
             editor: extras.editor.clone(),
-            properties: extras.into_properties(self.metadata().level()),
+            properties: extras.into_properties(),
             mtime: request.mtime,
             media_type: request.media_type.clone(),
             condition: self.pinned(pin, place, request.condition.clone())?,

@@ -2,7 +2,6 @@
 //! lease, state, progress and position, so that any node can resume it.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{
@@ -204,7 +203,7 @@ impl Service {
         let label = transfer_label(kind, nodes.len());
         let mut submitted = StoredConditions::of(&context.conditions);
         submitted.keeps_version_ids = context.keeps_version_ids;
-        submitted.inherits = inheritance::applies(self, context);
+        submitted.inherits = context.save_step_at.is_some();
         let mut parameters = TransferParameters {
             nodes,
             target: target.subject().path().to_string(),
@@ -373,32 +372,23 @@ impl Service {
         let request = &proof.who().facts().request;
         let mut facts = for_the_record(request);
         let is_large = parameters_json.len() > limits::LARGE_JOB_BYTES;
-        // Below level 3, a worker must still claim and end a job that has no work.
-        let is_finished = !kind.has_work() && self.metadata().level() >= Level::THREE;
-        let mut turn = None;
-        if !is_finished {
-            turn = Some(self.scan_turns().wait(ScanKind::JobBacklog).await?);
-        }
+        // The turn is held until the job is stored, so that the next job's check counts this one.
+        let _turn = match kind.has_work() {
+            true => Some(self.scan_turns().wait(ScanKind::JobBacklog).await?),
+            false => None,
+        };
         // The backlog must include the job of the previous turn.
         read_ids::forget();
         let (context, account) = (&context.continued(), account::bytes());
-        let view = if kind.has_work() {
+        if kind.has_work() {
             let view = self.metadata().system(context.deadline()).await?;
             token = binding_token(&view, proof.who())?;
             if Rules::of(&view)?.need_cookies_for_files() {
                 facts.cookies.clone_from(&request.cookies);
             }
-            view
-        } else {
-            self.metadata().system_stale()
-        };
-        if !is_finished {
             account::run_blocking(move || check_backlog(&view, &account, kind, is_large)).await?;
         }
-        // Hold the turn until the job is stored, so that the backlog check for the next job counts
-        // this one. Small jobs that only record a finished change, such as a deletion, release the
-        // turn now, so that they do not wait for each other's commits.
-        let _turn = turn.filter(|_| is_large || kind.has_work());
+        let is_finished = !kind.has_work();
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
             name: name.to_owned(),
@@ -413,7 +403,7 @@ impl Service {
             facts: Some(facts),
             token,
             user_revision: identity.revision,
-            credential: proof.who().credential().filter(|_| self.metadata().level() >= Level::FOUR),
+            credential: proof.who().credential(),
             ..JobRecord::default()
         };
         let what = command::What::Job(JobCommand {

@@ -5,7 +5,6 @@ mod link;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::LOGO_BYTES_MAX;
 use skep_metadata::wire::meta::v1::{ClusterCommand, Organisation, cluster_command, command};
 use skep_placement::ids::GroupId;
@@ -40,20 +39,15 @@ impl Service {
             );
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
-        check_face(&organisation, self.metadata().level())?;
+        check_face(&organisation)?;
         let put = cluster_command::What::PutOrganisation(organisation);
         let what = command::What::Cluster(ClusterCommand { what: Some(put) });
         self.propose(&proof, GroupId::SYSTEM, what, context).await.map(|_done| ())
     }
 }
 
-fn check_face(organisation: &Organisation, level: Level) -> Result<(), Failure> {
+fn check_face(organisation: &Organisation) -> Result<(), Failure> {
     let Organisation { links, accent, language, .. } = organisation;
-    if level < Level::FOUR && !(links.is_empty() && accent.is_empty() && language.is_empty()) {
-        let why = "links, a colour and a language need level 4; finish the upgrade of the cluster \
-                   first";
-        return Err(Failure::new(ErrorCode::Unsupported, why));
-    }
     if !accent.is_empty() {
         Colour::of_accent(accent)?;
     }

@@ -14,7 +14,6 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use skep_admission::{Limit, out_of_line};
 use skep_metadata::apply::rehearse;
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Command, PutFile, Reach, RejectionCode, TreeCommand, command, tree_command,
@@ -221,12 +220,11 @@ impl Service {
         what: command::What,
         context: &RequestContext,
     ) -> Command {
-        let level = self.metadata().level();
         Command {
-            credential: proof.who().credential().filter(|_| level >= Level::FOUR),
-            is_arrival: context.keeps_version_ids && level >= Level::FOUR,
+            credential: proof.who().credential(),
+            is_arrival: context.keeps_version_ids,
             quotas: proof.quotas(),
-            even_if_frozen: context.even_if_frozen && level >= Level::TWO,
+            even_if_frozen: context.even_if_frozen,
             origin: Some(self.origin(proof, context)),
             ..command_of(proof.actor(), proof.index(), what, context)
         }

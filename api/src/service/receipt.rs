@@ -4,7 +4,6 @@
 //! would stumble over the effect of its own first attempt, so it asks for the receipt before that.
 
 use futures_util::TryStreamExt;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{Done, Query, answer, query};
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::GroupId;
@@ -33,8 +32,7 @@ impl Service {
         group: GroupId,
         context: &RequestContext,
     ) -> Result<Option<Receipt>, Failure> {
-        let sent = context.repeatable.as_deref().filter(|_| self.metadata().level() >= Level::TWO);
-        let Some(sent) = sent.cloned() else { return Ok(None) };
+        let Some(sent) = context.repeatable.as_deref().cloned() else { return Ok(None) };
         let key = sent.stored_key(record_id(&proof.actor().user));
         let question = Query { what: Some(query::What::Receipt(key)), reach: None };
         let found = Box::pin(self.metadata().query(group, question, context.deadline())).await?;

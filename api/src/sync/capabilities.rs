@@ -2,7 +2,6 @@
 //! all of it if a section lacks a field that Nextcloud always sends.
 
 use serde_json::{Value, json};
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::SharingRules;
 
 use crate::app::App;
@@ -23,7 +22,6 @@ pub(super) fn status() -> Value {
 /// Describes the features. Clients ask before they sign in, so this needs no quorum.
 pub(super) fn capabilities(app: &App) -> Result<Value, Failure> {
     let metadata = app.service().metadata();
-    let finds_file_ids = metadata.level() >= Level::THREE;
     Ok(json!({
         "version": {
             "major": MAJOR, "minor": 0, "micro": 0, "string": format!("{MAJOR}.0.0"),
@@ -36,7 +34,7 @@ pub(super) fn capabilities(app: &App) -> Result<Value, Failure> {
             "dav": {"chunking": "1.0"},
             "files": {
                 "bigfilechunking": true, "undelete": true,
-                "versioning": finds_file_ids, "version_deletion": finds_file_ids,
+                "versioning": true, "version_deletion": true,
             },
             "files_sharing": sharing(&metadata.system_stale().sharing_rules()?),
             "checksums": {

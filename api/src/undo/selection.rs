@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Credential, CredentialKind, StatQuery, UndoPass, UndoQuery, answer, query,
@@ -41,10 +40,6 @@ impl UndoSelection {
         caller: &Caller,
         request: &UndoRequest,
     ) -> Result<Self, Failure> {
-        if caller.service().metadata().level() < Level::FOUR {
-            let why = "undo needs level 4; finish the upgrade of the cluster first";
-            return Err(Failure::new(ErrorCode::Unsupported, why));
-        }
         let since = instant::parse(&request.since).map_err(|failure| failure.at("Since"))?;
         let until = match request.until.as_str() {
             "" => u64::MAX,

@@ -364,6 +364,27 @@ impl Node {
         Self::start_at_level(Level::NEWEST, options).await
     }
 
+    /// Raises the cluster to the newest level, as a start with this release does.
+    pub(crate) async fn raise_level(&self) {
+        use skep_metadata::wire::meta::v1::{self as meta, cluster_command::What};
+        let boot = meta::RegisterBoot {
+            node: 1,
+            boot: 1,
+            version: Level::NEWEST.announce("test"),
+            rpc_address: "127.0.0.1:2".to_owned(),
+            process: vec![1; 16].into(),
+            ..meta::RegisterBoot::default()
+        };
+        let raise = meta::RaiseLevel { level: Level::NEWEST.0, prepared_nodes: vec![1] };
+        for what in [What::RegisterBoot(boot), What::RaiseLevel(raise)] {
+            let what = meta::command::What::Cluster(meta::ClusterCommand { what: Some(what) });
+            let command = meta::Command { what: Some(what), ..meta::Command::default() };
+            let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
+            self.metadata.propose(GroupId::SYSTEM, command, deadline).await.expect("it rises");
+        }
+        self.metadata.wait_until_served().await;
+    }
+
     /// Starts such a node with the state machine of a level.
     pub(crate) async fn start_at_level(level: Level, options: AppOptions) -> Self {
         let folder = TempDir::new().expect("a folder");

@@ -109,7 +109,7 @@ test('every other kind is shown, or offered for download @long', async ({ page, 
     expect((await saved).suggestedFilename()).toBe(name);
     await (await saved).cancel();
   }
-  await page.route('**/_/visitor', (route) => route.fulfill({ status: 404, body: 'old node' }));
+  await page.route('**/_/visitor', (route) => route.fulfill({ status: 404, body: 'missing' }));
   await page.goto(`${LinkUrl}/browse/notes.md`);
   await expect(page.getByText('View in the browser')).toBeVisible();
 });

@@ -4,6 +4,7 @@ mod answers;
 mod first_format;
 mod interfaces;
 mod locked_versions;
+mod old_cluster;
 mod release;
 mod rolling;
 mod stored_data;

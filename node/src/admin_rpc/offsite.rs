@@ -12,7 +12,7 @@ use super::wire::offsite_request::What;
 use super::wire::{OffsiteReply, OffsiteRequest};
 use super::{AdminParts, PeerIdentity, status};
 use crate::backup::offsite::scheduler::check_folders;
-use crate::backup::offsite::status::ended_at;
+use crate::backup::offsite::status::now;
 use crate::chunk_io::instance_id;
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 
@@ -30,7 +30,7 @@ impl AdminParts {
             What::Command(command) => {
                 let mut what = decode::<meta::BackupCommand>(command)?.what.ok_or_else(unknown)?;
                 if let meta::backup_command::What::End(end) = &mut what {
-                    end.ended_at = ended_at(&self.metadata);
+                    end.ended_at = now(&self.metadata);
                 }
                 if let meta::backup_command::What::Schedule(set) = &what
                     && let Some(schedule) = set.schedule.clone()

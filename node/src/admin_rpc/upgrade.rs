@@ -38,7 +38,10 @@ impl AdminParts {
         request: FolderLevelRequest,
     ) -> Result<FolderLevelReply, Status> {
         let level = self.upgrade.own_folder_level(request.raise_to.map(Level)).await;
-        Ok(FolderLevelReply { level: level.map_err(refusal)?.0 })
+        Ok(FolderLevelReply {
+            level: level.map_err(refusal)?.0,
+            version: crate::upgrade::version(),
+        })
     }
 
     pub(super) async fn check_stop(

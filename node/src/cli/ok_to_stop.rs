@@ -3,8 +3,7 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use serde_json::{Value, json};
-use tonic::{Code, Response};
+use serde_json::json;
 
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
@@ -12,7 +11,6 @@ use super::{output, status};
 use crate::admin_rpc::wire::CheckStopRequest;
 use crate::cluster_actions::UNFINISHED;
 use crate::node::CANNOT_RESTART;
-use crate::upgrade::VOTER_LAG_MS_MAX;
 
 const AFTER_HELP: &str = "\
 The command changes nothing and reserves nothing, so stop only one node after each success. It
@@ -92,72 +90,11 @@ pub(super) fn run(arguments: &OkToStopArguments) -> Result<(), CliError> {
 
 async fn check(admin: &Admin, node: &str) -> Result<Vec<String>, CliError> {
     let request = CheckStopRequest { node: node.to_owned() };
-    let reply = admin.ask(async |calls| match calls.check_stop(request).await {
-        Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-        reply => reply.map(|reply| reply.map(Some)),
-    });
-    match reply.await? {
-        Some(reply) => Ok(reply.obstacles),
-        None => judge_status(&status::parse(&status::status(admin).await?)?, node),
-    }
+    Ok(admin.ask(async |calls| calls.check_stop(request).await).await?.obstacles)
 }
 
 /// Returns true if the cluster is known to have fewer than three nodes, so that waiting is useless.
 async fn is_too_small(admin: &Admin) -> bool {
     let status = status::status(admin).await.and_then(|json| status::parse(&json));
     status.is_ok_and(|status| status["nodes"].as_array().is_some_and(|nodes| nodes.len() < 3))
-}
-
-/// Decides from the status of a node of release 0.1.0, which lacks the exact check. This is
-/// stricter: the cluster must be able to lose any one node.
-fn judge_status(status: &Value, node: &str) -> Result<Vec<String>, CliError> {
-    let rows = |name: &str| status[name].as_array().into_iter().flatten();
-    if !rows("nodes").any(|row| row["name"] == node || row["id"].as_u64() == node.parse().ok()) {
-        let why = format!("there is no node {node}; `skep status` lists all nodes");
-        return Err(CliError::not_found(why));
-    }
-    let has_spare_voter = |group: &Value| {
-        group["voters"].as_array().is_some_and(|voters| voters.len() >= 3)
-            && group["lag_ms"].as_u64().is_some_and(|lag| lag <= VOTER_LAG_MS_MAX)
-    };
-    let is_fragile = |pool: &Value| {
-        let has_parity = pool["code"].as_str().is_some_and(|code| !code.ends_with("+0"));
-        let is_used = rows("datasources").any(|datasource| datasource["pool"] == pool["id"]);
-        is_used && (!has_parity || pool["domain"] == "device")
-    };
-    let checks = [
-        (status["settled"] == true, "the cluster has not settled; see `skep status`"),
-        (rows("groups").all(has_spare_voter), "a group lacks three voters that are up to date"),
-        (!rows("pools").any(is_fragile), "a datasource's profile does not survive a lost node"),
-    ];
-    Ok(checks.into_iter().filter(|(holds, _)| !holds).map(|(_, why)| why.to_owned()).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_status_of_an_old_node_must_show_a_spare_node() {
-        let healthy = json!({
-            "settled": true,
-            "nodes": [{"id": 1, "name": "n1"}],
-            "groups": [{"voters": [1, 2, 3], "lag_ms": 0}],
-            "pools": [{"id": 1, "code": "2+1", "domain": "node"}, {"id": 2, "code": "1+0"}],
-            "datasources": [{"pool": 1}],
-        });
-        assert!(judge_status(&healthy, "1").unwrap().is_empty());
-        assert!(judge_status(&healthy, "n2").unwrap_err().is_not_found());
-        for (place, value) in [
-            ("/settled", json!(false)),
-            ("/groups/0/voters", json!([1, 2])),
-            ("/groups/0/lag_ms", json!(VOTER_LAG_MS_MAX + 1)),
-            ("/pools/0/domain", json!("device")),
-            ("/datasources/0/pool", json!(2)),
-        ] {
-            let mut status = healthy.clone();
-            *status.pointer_mut(place).unwrap() = value;
-            assert_eq!(judge_status(&status, "n1").unwrap().len(), 1, "{place}");
-        }
-    }
 }

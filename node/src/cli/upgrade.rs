@@ -1,6 +1,7 @@
 //! `skep upgrade`: shows, holds and finishes a rolling upgrade.
 
 use clap::{Args, Subcommand};
+use skep_metadata::level::Level;
 
 use super::client::TargetNode;
 use super::errors::CliError;
@@ -89,6 +90,7 @@ fn show(status: &UpgradeStatus) {
 }
 
 fn summary(status: &UpgradeStatus) -> &'static str {
+    let is_served = Level(status.level).check_served().is_ok();
     match status {
         UpgradeStatus { finished: true, held: false, .. } => "No upgrade is left to finish.",
         UpgradeStatus { finished: true, .. } => {
@@ -98,8 +100,15 @@ fn summary(status: &UpgradeStatus) -> &'static str {
         UpgradeStatus { finishing: true, .. } => {
             "The level has begun to rise, so you cannot go back. Run `skep upgrade finish`."
         }
-        UpgradeStatus { held: true, .. } => {
+        UpgradeStatus { held: true, .. } if is_served => {
             "The level is held. You can go back to the old release until `skep upgrade finish`."
+        }
+        UpgradeStatus { held: true, .. } => {
+            "The level is held, and this release serves no clients at it. Run `skep upgrade \
+             finish`, or stop all nodes and go back to the old release."
+        }
+        UpgradeStatus { .. } if !is_served => {
+            "This release serves no clients at this level. It rises as soon as all nodes answer."
         }
         UpgradeStatus { .. } => {
             "The level rises once all nodes have run the new release for five minutes. To keep the \

@@ -2,7 +2,6 @@
 
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::{ActionMode, PreparedAction};
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{self as meta, NodeState, operator_command::What};
 use skep_placement::ids::{DeviceId, NodeId};
@@ -62,7 +61,7 @@ impl ActionRequest<'_> {
 
     pub(super) async fn replace_node(&self, name: &str) -> Result<PreparedAction, Failure> {
         let node = find(self.view, name)?;
-        if self.view.level()? < Level::FOUR {
+        if self.view.level()?.check_served().is_err() {
             return Err(conflict(format!(
                 "a node can be replaced only when the upgrade is finished; until then, let its \
                  successor join under another name, or run `skep node remove {name}`"
@@ -126,7 +125,7 @@ impl ActionRequest<'_> {
         let mut message = format!("{} {outcome}", title(node));
         let replacement = What::RemoveNode(meta::Removal { awaits_successor: true, ..removal });
         if node.state() != NodeState::Removed
-            && self.view.level()? >= Level::FOUR
+            && self.view.level()?.check_served().is_ok()
             && self.check_command(replacement.into()).is_ok()
         {
             let hint = "; if a new node will take its place, use `skep node replace` instead";

@@ -192,6 +192,7 @@ impl NodePort for Port {
     fn ready(&self) -> skep_api::ports::Readiness {
         let mut reasons = self.readiness.reasons();
         reasons.extend(self.why_no_device_works().map(str::to_owned));
+        reasons.extend(self.status.metadata.level_refusal());
         let fault = self.status.metadata.fault_against_serving();
         reasons.extend(fault.map(|fault| format!("this node {fault}")));
         skep_api::ports::Readiness { ready: reasons.is_empty(), reasons }

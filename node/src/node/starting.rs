@@ -194,20 +194,39 @@ impl StartingNode {
             ..AppOptions::default()
         };
         let app = App::new(parts, options);
-        self.tasks.spawn("webhooks", app.clone().run_webhooks(self.tasks.stopping()));
-        self.tasks.spawn("office", skep_api::watch_editor(app.clone(), self.tasks.stopping()));
-        self.tasks.spawn("mail", app.service().clone().deliver_mail(self.tasks.stopping()));
-        self.tasks
-            .spawn("errands", app.clone().run_errands(ERRAND_INTERVAL, self.tasks.stopping()));
-        self.tasks.spawn(
+        self.tasks.spawn_when_served(
+            "webhooks",
+            &self.metadata,
+            app.clone().run_webhooks(self.tasks.stopping()),
+        );
+        self.tasks.spawn_when_served(
+            "office",
+            &self.metadata,
+            skep_api::watch_editor(app.clone(), self.tasks.stopping()),
+        );
+        self.tasks.spawn_when_served(
+            "mail",
+            &self.metadata,
+            app.service().clone().deliver_mail(self.tasks.stopping()),
+        );
+        self.tasks.spawn_when_served(
+            "errands",
+            &self.metadata,
+            app.clone().run_errands(ERRAND_INTERVAL, self.tasks.stopping()),
+        );
+        self.tasks.spawn_when_served(
             "jobs",
+            &self.metadata,
             Worker::new(app.service().clone(), base.identity.node).run(self.tasks.stopping()),
         );
         let (search, folder) = (app.search().clone(), base.config.node.data_dir.join("search"));
-        self.tasks
-            .spawn("search", search.run(app.service().clone(), folder, self.tasks.stopping()));
+        self.tasks.spawn_when_served(
+            "search",
+            &self.metadata,
+            search.run(app.service().clone(), folder, self.tasks.stopping()),
+        );
         let backups = BackupScheduler::new(port.actions.clone(), &base.master, &base.config);
-        self.tasks.spawn("backups", backups.run(self.tasks.stopping()));
+        self.tasks.spawn_when_served("backups", &self.metadata, backups.run(self.tasks.stopping()));
         let upgrade = Upgrade::new(self.metadata.clone(), base.peers.clone(), &base.folder);
         self.tasks.spawn("upgrade", upgrade.clone().run(self.tasks.stopping()));
         self.admin.provide(AdminParts {

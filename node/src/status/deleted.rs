@@ -10,7 +10,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use indicatif::HumanBytes;
 use skep_api::ports::{ClusterStatus, DatasourceStatus, Warning};
-use skep_metadata::level::Level;
 use skep_metadata::state::policy;
 use skep_metadata::wire::meta::v1::{self as meta, answer, query};
 use skep_placement::ids::GroupId;
@@ -18,7 +17,7 @@ use skep_raft::handle::Metadata;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::{PAGE, RESPONSE_TIMEOUT};
+use super::RESPONSE_TIMEOUT;
 
 /// The time for which one status starts further pages of scans.
 const SCAN_TIME: Duration = Duration::from_millis(300);
@@ -67,7 +66,7 @@ impl DeletedScans {
         // These scans have their own time, so that a long scan of deleted files cannot starve them.
         let until = Instant::now() + SCAN_TIME / 3;
         for row in &mut status.datasources {
-            if row.stored_bytes > 0 && metadata.level() >= Level::FOUR {
+            if row.stored_bytes > 0 {
                 let scan = scans.entry((row.id, ScannedRows::Kept)).or_default();
                 scan.advance(metadata, row, ScannedRows::Kept, until).await;
                 row.old_version_bytes = row.old_version_bytes.saturating_add(scan.found().bytes);
@@ -75,7 +74,7 @@ impl DeletedScans {
         }
         // The advice names datasources, so it needs the sums of their parts.
         super::parts::sum_up(status, &metadata.system_stale());
-        advise(status, metadata.level());
+        advise(status);
         advise_on_buckets(status, metadata);
     }
 }
@@ -119,30 +118,17 @@ async fn read_page(
     scanned: ScannedRows,
     after: Bytes,
 ) -> Option<meta::DeletedPage> {
-    let what = if metadata.level() >= Level::TWO {
-        let kept = scanned == ScannedRows::Kept;
-        query::What::Deleted(meta::DeletedQuery { after, deleted_until: u64::MAX, kept })
-    } else {
-        // Release 0.1.0 can only say what a policy that keeps no deleted files would drop.
-        let policy = Some(policy::keep_until_deleted());
-        query::What::Prune(meta::PruneQuery { policy, after, limit: PAGE, at: 0 })
-    };
+    let kept = scanned == ScannedRows::Kept;
+    let what = query::What::Deleted(meta::DeletedQuery { after, deleted_until: u64::MAX, kept });
     let question = meta::Query { what: Some(what), reach: None };
     let deadline = Instant::now() + RESPONSE_TIMEOUT;
     match metadata.query(GroupId(row.id), question, deadline).await.ok()?.what? {
         answer::What::Deleted(page) => Some(page),
-        answer::What::Prune(page) => Some(meta::DeletedPage {
-            bytes: page.bytes + if page.cursor.is_empty() { row.unlinked_bytes } else { 0 },
-            expired_bytes: page.bytes,
-            cursor: page.cursor,
-            ..meta::DeletedPage::default()
-        }),
         _ => None,
     }
 }
 
-fn advise(status: &mut ClusterStatus, level: Level) {
-    let when = if level < Level::TWO { " once the upgrade is finished" } else { "" };
+fn advise(status: &mut ClusterStatus) {
     let is_partial = status.datasources.iter().any(|row| row.deleted_at_least);
     let size =
         |bytes| format!("{}{}", if is_partial { "at least " } else { "" }, HumanBytes(bytes));
@@ -150,7 +136,7 @@ fn advise(status: &mut ClusterStatus, level: Level) {
     let is_full = status.devices.iter().any(|device| device.state == "full");
     if status.deleted_bytes > 0 {
         let advice = format!(
-            "permanently deleted files take {}; `skep purge --yes` frees them{when}",
+            "permanently deleted files take {}; `skep purge --yes` frees them",
             size(status.deleted_bytes)
         );
         if is_full {
@@ -159,8 +145,7 @@ fn advise(status: &mut ClusterStatus, level: Level) {
             status.advice.push(advice);
         }
     } else if is_full {
-        let advice =
-            format!(": add a disk, or delete files permanently and run `skep purge`{when}");
+        let advice = ": add a disk, or delete files permanently and run `skep purge`";
         status.warnings.push(Warning::device_full(advice));
     }
     let keep_all = policy::built_in().into_iter().next().unwrap_or_default().name;
@@ -168,7 +153,7 @@ fn advise(status: &mut ClusterStatus, level: Level) {
     for DatasourceStatus { name, expired_bytes, .. } in status.datasources.iter().filter(hoards) {
         status.advice.push(format!(
             "datasource {name} keeps {} of deleted files for ever, although its history has passed \
-             them; `skep datasource set {name} --policy keep-until-deleted` frees them{when}",
+             them; `skep datasource set {name} --policy keep-until-deleted` frees them",
             size(*expired_bytes)
         ));
     }
@@ -178,13 +163,10 @@ fn advise(status: &mut ClusterStatus, level: Level) {
 fn advise_on_buckets(status: &mut ClusterStatus, metadata: &Metadata) {
     let buckets = metadata.system_stale().datasource_by_name("buckets");
     if buckets.ok().flatten().is_some_and(|record| record.current_only) {
-        let when =
-            if metadata.level() < Level::THREE { " once the upgrade is finished" } else { "" };
-        status.advice.push(format!(
-            "datasource buckets keeps overwritten objects for a day, and full disks purge its \
-             deleted ones; `skep datasource set buckets --policy keep-for-history` keeps both as \
-             long as its history{when}"
-        ));
+        let advice = "datasource buckets keeps overwritten objects for a day, and full disks purge \
+                      its deleted ones; `skep datasource set buckets --policy keep-for-history` \
+                      keeps both as long as its history";
+        status.advice.push(advice.to_owned());
     }
 }
 
@@ -192,14 +174,14 @@ fn advise_on_buckets(status: &mut ClusterStatus, metadata: &Metadata) {
 mod tests {
     use skep_api::ports::DeviceStatus;
 
-    use super::{ClusterStatus, Level, advise};
+    use super::{ClusterStatus, advise};
 
     #[test]
     fn a_full_device_is_a_warning_even_if_nothing_was_deleted() {
         for (state, warnings) in [("active", 0), ("full", 1)] {
             let devices = vec![DeviceStatus { state: state.into(), ..DeviceStatus::default() }];
             let mut status = ClusterStatus { devices, ..ClusterStatus::default() };
-            advise(&mut status, Level::TWO);
+            advise(&mut status);
             assert_eq!(status.warnings.len(), warnings, "{state}");
         }
     }

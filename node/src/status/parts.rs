@@ -1,7 +1,6 @@
 //! Shows a spread datasource as one row, and suggests spreading where it would help.
 
 use skep_api::ports::{ClusterStatus, DatasourceStatus};
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 
 /// The number of nodes from which one Raft group for all homes leaves some of them idle.
@@ -35,7 +34,7 @@ pub(super) fn advise(status: &mut ClusterStatus, system: &SystemView) {
             status.advice.push(format!("a home in {name} is closed until its move has ended"));
         }
     }
-    if status.nodes.len() < NODES_FOR_SPREADING || system.level().is_ok_and(|it| it < Level::TWO) {
+    if status.nodes.len() < NODES_FOR_SPREADING {
         return;
     }
     for record in system.whole_datasources().unwrap_or_default() {

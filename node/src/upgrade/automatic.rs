@@ -1,6 +1,7 @@
 //! The task that finishes an upgrade by itself, on the leader of the system group.
 //!
-//! Its timer is not stored. A new leader starts it again, which can only delay the upgrade.
+//! A cluster that is too old to be served rises as soon as it can. Any other waits for a probation.
+//! That timer is not stored. A new leader starts it again, which can only delay the upgrade.
 
 use std::time::Duration;
 
@@ -13,22 +14,51 @@ use tokio_util::sync::CancellationToken;
 use super::{MemberLevels, Upgrade, UpgradeError, UpgradeStatus};
 
 const INTERVAL: Duration = Duration::from_secs(5);
+/// The interval while clients wait for the level to rise.
+const UNSERVED_INTERVAL: Duration = Duration::from_millis(500);
 /// The time for which all members must have run the new release, without a restart.
 const PROBATION: Duration = Duration::from_secs(300);
+
+const NO_QUORUM: &str = "too few nodes answer: start the others with this release, or run `skep \
+                         recover` if they are gone for good";
 
 impl Upgrade {
     /// Runs until `stop` is cancelled.
     pub(crate) async fn run(self, stop: CancellationToken) {
         let mut probation = Probation::default();
         let work = async {
+            let mut logged = Vec::new();
             loop {
                 if let Err(error) = self.round(&mut probation).await {
                     tracing::info!(%error, "a step of the upgrade failed; will retry");
                 }
-                sleep(INTERVAL).await;
+                if self.metadata.level().check_served().is_ok() {
+                    sleep(INTERVAL).await;
+                } else {
+                    self.explain_wait(&mut logged).await;
+                    sleep(UNSERVED_INTERVAL).await;
+                }
             }
         };
         stop.run_until_cancelled(work).await;
+    }
+
+    /// Logs what keeps an old cluster from rising, unless that is what was `logged` last.
+    async fn explain_wait(&self, logged: &mut Vec<String>) {
+        let obstacles = match self.status().await {
+            Ok(status) if status.held => {
+                let held = "the level is held: run `skep upgrade finish`".to_owned();
+                status.obstacles.into_iter().chain([held]).collect()
+            }
+            Ok(status) => status.obstacles,
+            Err(_no_quorum) => vec![NO_QUORUM.to_owned()],
+        };
+        let level = self.metadata.level();
+        if !obstacles.is_empty() && obstacles != *logged && level.check_served().is_err() {
+            let obstacles = obstacles.join("; ");
+            tracing::warn!(%level, obstacles, "no clients are served until the level has risen");
+        }
+        *logged = obstacles;
     }
 
     async fn round(&self, probation: &mut Probation) -> Result<(), UpgradeError> {
@@ -62,9 +92,9 @@ impl Probation {
         }
         let since = unchanged.map_or(now, |(_, since)| since);
         self.0 = Some((status.nodes.clone(), since));
-        // A folder at a level in between is left from an earlier upgrade, and closes no way back.
         let has_begun = status.nodes.iter().any(|it| it.folder_level == Some(status.newest_level));
-        has_begun || now - since >= PROBATION
+        let is_unserved = Level(status.level).check_served().is_err();
+        is_unserved || has_begun || now - since >= PROBATION
     }
 }
 
@@ -77,16 +107,16 @@ mod tests {
 
     fn status(version: String, boot: u64, folder: Option<Level>) -> UpgradeStatus {
         let node = NodeRecord { version, boot, ..NodeRecord::default() };
-        UpgradeStatus::new(Level::ONE, vec![MemberLevels::new(node, folder)])
+        UpgradeStatus::new(Level::OLDEST_SERVED, vec![MemberLevels::new(node, folder)])
     }
 
     #[test]
     fn any_disturbance_starts_the_probation_again() {
-        let ready = status(version(), 1, Some(Level::ONE));
+        let ready = status(version(), 1, Some(Level::OLDEST_SERVED));
         for disturbed in [
-            status(version(), 2, Some(Level::ONE)),
+            status(version(), 2, Some(Level::OLDEST_SERVED)),
             status(version(), 1, None),
-            status("0.1.0".to_owned(), 1, Some(Level::ONE)),
+            status("0.1.0".to_owned(), 1, Some(Level::OLDEST_SERVED)),
             UpgradeStatus { held: true, ..ready.clone() },
         ] {
             let (mut probation, start) = (Probation::default(), Instant::now());
@@ -104,7 +134,14 @@ mod tests {
             let status = UpgradeStatus { held, ..status(version(), 1, Some(Level::NEWEST)) };
             assert_eq!(Probation::default().is_over(&status, Instant::now()), !held);
         }
-        let earlier_finish = status(version(), 1, Some(Level::TWO));
-        assert!(!Probation::default().is_over(&earlier_finish, Instant::now()));
+    }
+
+    #[test]
+    fn a_cluster_that_is_not_served_rises_at_once_unless_it_is_held_or_a_node_is_missing() {
+        let old = |folder| UpgradeStatus { level: 1, ..status(version(), 1, folder) };
+        let rises = |status| Probation::default().is_over(&status, Instant::now());
+        assert!(rises(old(Some(Level::ONE))));
+        assert!(!rises(UpgradeStatus { held: true, ..old(Some(Level::ONE)) }));
+        assert!(!rises(old(None)));
     }
 }

@@ -1,6 +1,8 @@
-//! Refuses the consensus calls of nodes that do not support the cluster's level.
+//! Refuses the consensus calls of nodes that do not support the cluster's level, or the oldest one
+//! that this release serves.
 //!
-//! Such a node can start only if its machine was put back to a copy from before the upgrade.
+//! Such a node was put back to a copy from before the upgrade, or was left out of an upgrade with
+//! all nodes stopped.
 //! Invariant: it cannot read, propose, copy a state or win an election.
 
 use std::future::{Ready, ready};
@@ -46,12 +48,26 @@ impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let agent = request.headers().get(USER_AGENT).and_then(|value| value.to_str().ok());
         let version = agent.and_then(|agent| agent.split(' ').next()).unwrap_or_default();
-        match self.metadata.level().admit(version) {
+        match self.metadata.level().admit_peer(version) {
             Ok(()) => Either::Left(self.service.call(request)),
             Err(too_old) => {
                 let refusal = Status::failed_precondition(too_old.to_string());
                 Either::Right(ready(Ok(refusal.into_http())))
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_metadata::level::Level;
+
+    #[test]
+    fn a_peer_must_support_the_oldest_level_that_is_served() {
+        let too_old = Level(Level::OLDEST_SERVED.0 - 1).announce("test");
+        let previous = Level::OLDEST_SERVED.announce("test");
+        Level::ONE.admit_peer(&too_old).unwrap_err();
+        Level::ONE.admit_peer(&previous).unwrap();
+        Level::NEWEST.admit_peer(&previous).unwrap_err();
     }
 }

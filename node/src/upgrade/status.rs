@@ -57,23 +57,25 @@ impl MemberLevels {
 
     fn obstacle(&self, level: u32) -> Option<String> {
         let Self { id, name, version, .. } = self;
+        let removal = format!(", or run `skep node remove {name}` if it is gone for good");
+        let removal = self.folder_level.is_none().then_some(removal);
         if self.supported_level < level {
             return Some(format!(
                 "node {id} ({name}) last started as {version}: install the new release there and \
-                 restart it"
+                 restart it{}",
+                removal.unwrap_or_default()
             ));
         }
-        self.folder_level.is_none().then(|| {
-            format!(
-                "node {id} ({name}) does not answer: start it, or run `skep node remove {name}` \
-                 if it is gone for good"
-            )
-        })
+        removal.map(|removal| format!("node {id} ({name}) does not answer: start it{removal}"))
     }
 }
 
 /// Returns the warning for `skep status` while the cluster runs below this node's level.
 pub(crate) fn warning(view: &SystemView) -> Result<Option<Warning>, StateError> {
-    let is_unfinished = view.level()? < Level::NEWEST && view.cluster()?.is_some();
-    Ok(is_unfinished.then(Warning::upgrade_unfinished))
+    let level = view.level()?;
+    let is_unfinished = level < Level::NEWEST && view.cluster()?.is_some();
+    Ok(is_unfinished.then(|| match level.check_served() {
+        Ok(()) => Warning::upgrade_unfinished(),
+        Err(too_old) => Warning::not_served(too_old),
+    }))
 }

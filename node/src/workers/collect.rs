@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
-use skep_metadata::level::Level;
 use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::cluster_view::DeviceState;
@@ -52,7 +51,6 @@ pub struct CollectWorker {
     pub(super) transport: Arc<dyn ShardTransport>,
     chunks: Chunks,
     worker: WorkerHandle,
-    level: Level,
 }
 
 /// The outcome of deleting listed shards, from best to worst.
@@ -74,7 +72,7 @@ impl CollectWorker {
         chunks: Chunks,
     ) -> Self {
         let worker = WorkerHandle::unregistered(WorkerName::Collection);
-        Self { metadata, maps, transport, chunks, worker, level: Level::FOUR }
+        Self { metadata, maps, transport, chunks, worker }
     }
 
     /// Runs until `stop` is cancelled, for the groups that `raft` leads.
@@ -84,7 +82,6 @@ impl CollectWorker {
         while stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
             let datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
-            self.level = raft.level();
             let mut queue = 0;
             for datasource in datasources {
                 let group = GroupId::from(datasource);
@@ -147,7 +144,7 @@ impl CollectWorker {
             }
             let deletions = stream::iter(deletions).buffer_unordered(CONCURRENCY);
             let outcomes = deletions.filter_map(std::future::ready).collect().await;
-            let (instances, leaves_shards) = self.unlisted(outcomes);
+            let (instances, leaves_shards) = Self::unlisted(outcomes);
             deleted += instances.len();
             self.remove_from_list(group, meta::DeletesDone { instances, leaves_shards }).await?;
             after = page.instances.last().and_then(|record| record.instance.as_ref()?.instance);
@@ -158,10 +155,10 @@ impl CollectWorker {
     }
 
     /// Returns the items that leave their list, and whether the sweeps must be told about them.
-    pub(super) fn unlisted<T>(&self, mut outcomes: Vec<(T, ShardDeletion)>) -> (Vec<T>, bool) {
+    pub(super) fn unlisted<T>(mut outcomes: Vec<(T, ShardDeletion)>) -> (Vec<T>, bool) {
         outcomes.retain(|(_, outcome)| *outcome != ShardDeletion::Pending);
-        let leaves_shards = self.level >= Level::FOUR
-            && outcomes.iter().any(|(_, outcome)| *outcome == ShardDeletion::Abandoned);
+        let leaves_shards =
+            outcomes.iter().any(|(_, outcome)| *outcome == ShardDeletion::Abandoned);
         (outcomes.into_iter().map(|(item, _)| item).collect(), leaves_shards)
     }
 

@@ -13,14 +13,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, DeviceId, InstanceId};
 use skep_raft::handle::Metadata;
 use skep_raft::workers::WorkerName;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::calls::{GroupCallError, GroupCalls, end_of};
+use super::calls::{GroupCallError, GroupCalls};
 use super::scan::{PAGE, PAUSE};
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 use crate::chunk_rpc::server::LocalDevices;
@@ -55,7 +54,6 @@ pub(crate) async fn run(
         let map = maps.current();
         for datasource in map.datasources.keys() {
             let walk = walks.entry(*datasource).or_default();
-            walk.level = Some(metadata.level());
             walk.request(&requested);
             walk.repeat(&repeated);
             while !walk.is_finished() && !worker.is_paused() && !repeats.is_due() {
@@ -97,8 +95,6 @@ type CheckedDevices = BTreeMap<DeviceId, Option<InstanceId>>;
 /// A walk over the chunk records of one datasource.
 #[derive(Debug, Default)]
 pub(crate) struct RecordWalk {
-    /// The cluster's level, which decides whether the group can filter the records.
-    pub(crate) level: Option<Level>,
     devices: CheckedDevices,
     after: Option<meta::InstanceId>,
     /// The devices that wait for the next walk, because this one has passed some of their records.
@@ -151,11 +147,6 @@ impl RecordWalk {
         &self,
         group: GroupCalls<'_>,
     ) -> Result<meta::OnDevicesPage, GroupCallError> {
-        if self.level < Some(Level::FOUR) {
-            let query = meta::PlacedQuery { after: self.after, limit: PAGE };
-            let page = group.chunks(meta::query::What::Placed(query)).await?;
-            return Ok(meta::OnDevicesPage { last: end_of(&page), chunks: page.chunks });
-        }
         let devices = self.devices.keys().map(|device| device.0).collect();
         let query = meta::OnDevicesQuery { after: self.after, limit: PAGE, devices };
         match group.ask(meta::query::What::OnDevices(query)).await? {

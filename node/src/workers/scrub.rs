@@ -13,7 +13,6 @@ mod schedule;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{self as meta, ScrubPass, scrub_command};
 use skep_placement::ids::{DatasourceId, GroupId};
 use skep_raft::errors::ProposeError;
@@ -26,7 +25,7 @@ use self::schedule::{ScrubSchedule, ScrubStep};
 use super::calls::{GroupCallError, GroupCalls};
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 use crate::chunk_io::metrics::SCRUBBED_SHARDS;
-use crate::chunk_io::{Chunks, ShardFindings, clock_stamp, content_command};
+use crate::chunk_io::{Chunks, ShardFindings, clock_stamp};
 use crate::cluster_map::ClusterMaps;
 
 /// The interval at which the worker looks for work that is due.
@@ -147,11 +146,6 @@ impl ScrubWorker {
         let is = match schedule.next_step(&was).filter(|_| !self.worker.is_paused()) {
             None => was,
             Some(ScrubStep::Begin) => {
-                if was.completed_request < schedule.loss_at && self.metadata.level() < Level::THREE
-                {
-                    self.refuse_chunks_before(datasource, schedule.loss_at.min(schedule.now))
-                        .await?;
-                }
                 let totals = GroupCalls::new(&self.metadata, datasource).totals().await?;
                 schedule.begin(&was, totals.chunk_bytes)
             }
@@ -163,26 +157,6 @@ impl ScrubWorker {
                 .await?;
         }
         Ok(is != was)
-    }
-
-    /// Advances the collection horizon to the report of a loss. An upload may have stored a chunk
-    /// before the loss, and the pass would miss it if it were recorded later. Only gateways of
-    /// releases before level 3 need this, because they do not ask the devices again.
-    async fn refuse_chunks_before(
-        &self,
-        datasource: DatasourceId,
-        loss_at: u64,
-    ) -> Result<(), ProposeError> {
-        let advance = |collection| {
-            let what =
-                meta::content_command::What::AdvanceHorizon(meta::AdvanceHorizon { collection });
-            let deadline = Instant::now() + BACKGROUND_DEADLINE;
-            self.metadata.propose(datasource.into(), content_command(what), deadline)
-        };
-        // The group refuses a horizon beyond its own stamp, and the system group's stamps may be
-        // ahead of it. The first command changes nothing, and only returns that stamp.
-        let stamp = advance(0).await?.stamp;
-        advance(loss_at.min(stamp.0)).await.map(|_done| ())
     }
 
     async fn check_page(

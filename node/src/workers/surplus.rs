@@ -43,7 +43,7 @@ impl CollectWorker {
                 .filter_map(std::future::ready)
                 .collect()
                 .await;
-            let (copies, leaves_shards) = self.unlisted(outcomes);
+            let (copies, leaves_shards) = Self::unlisted(outcomes);
             if !copies.is_empty() {
                 fail::fail_point!("move-freed");
                 deleted += copies.len();

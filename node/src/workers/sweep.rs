@@ -18,7 +18,6 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use skep_metadata::level::Level;
 use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId, NodeId, Stamp};
@@ -108,7 +107,6 @@ impl SweepWorker {
     /// Sweeps this node's devices periodically, until `stop` is cancelled.
     pub async fn run(mut self, raft: Metadata, stop: CancellationToken) {
         self.worker = raft.worker(WorkerName::Sweep);
-        let mut level = raft.level();
         while stop.run_until_cancelled(sleep(self.orphan_after)).await.is_some() {
             let map = self.maps.current();
             let devices = self.devices_of(raft.node());
@@ -117,10 +115,6 @@ impl SweepWorker {
             self.began_at = raft.cluster_time();
             if devices.is_empty() || self.began_at.is_none() || self.worker.is_paused() {
                 continue;
-            }
-            // Below level 4, the groups do not record abandoned deletions.
-            if std::mem::replace(&mut level, raft.level()) < Level::FOUR {
-                devices.values().for_each(|candidates| candidates.request_full_pass());
             }
             self.ids = DatasourceIds::read(&raft.system_stale()).unwrap_or_default();
             let _busy = self.worker.busy();

@@ -23,6 +23,10 @@ use crate::wire::meta::v1::{Command, cluster_command, command};
 /// The text between the release and the level in a node's version.
 const ANNOUNCEMENT: &str = "+level.";
 
+/// A hold of the level is stored as the pause of a worker with this name, which every release
+/// replicates. So a hold survives going back.
+pub const HOLD: &str = "upgrade";
+
 /// A version of the state machine's commands, rows and behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Level(pub u32);
@@ -40,6 +44,9 @@ impl Level {
     pub const FIVE: Self = Self(5);
     /// The highest level that this release supports.
     pub const NEWEST: Self = Self::FIVE;
+    /// The lowest level at which this release serves clients. It is that of the previous release,
+    /// which can therefore be upgraded node by node. An older cluster must rise first.
+    pub const OLDEST_SERVED: Self = Self::FOUR;
 
     /// Reads a group's level. It is stored as the format of the state, which older releases check.
     ///
@@ -91,6 +98,22 @@ impl Level {
         if supported >= self { Ok(()) } else { Err(ReleaseTooOld { supported, needed: self }) }
     }
 
+    /// Like [`Level::admit`] for a running peer, which must also support [`Level::OLDEST_SERVED`].
+    ///
+    /// # Errors
+    /// The peer needs a newer release.
+    pub fn admit_peer(self, version: &str) -> Result<(), ReleaseTooOld> {
+        self.max(Self::OLDEST_SERVED).admit(version)
+    }
+
+    /// Checks that this release serves the clients of a cluster at this level.
+    ///
+    /// # Errors
+    /// The level must rise first.
+    pub fn check_served(self) -> Result<(), LevelTooOld> {
+        if self >= Self::OLDEST_SERVED { Ok(()) } else { Err(LevelTooOld(self)) }
+    }
+
     pub(crate) fn state_format(self) -> u64 {
         u64::from(self.0) + 1
     }
@@ -120,6 +143,15 @@ pub struct ReleaseTooOld {
     /// The level of the cluster.
     pub needed: Level,
 }
+
+/// The refusal to serve a cluster whose level is below [`Level::OLDEST_SERVED`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the cluster serves no clients until it has risen from level {0}: start every node with the \
+     new release, run `skep node remove` for one that is gone for good, and end a hold with `skep \
+     upgrade finish`; see `skep upgrade status`"
+)]
+pub struct LevelTooOld(pub Level);
 
 impl Command {
     /// Returns the level that a group has at least after this command has succeeded.

@@ -14,6 +14,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use skep_metadata::level::Level;
 use skep_metadata::store::{Changes, ReadState, StateError};
 use skep_metadata::wire::meta::v1::{
     AddNode, ClusterCommand, ClusterRecord, Command, CreateFolder, DeviceRecord, EntryPath,
@@ -235,6 +236,8 @@ pub(crate) struct Settings {
     pub(crate) prune_interval: Duration,
     /// Makes sole voters need spares, which no device takes.
     pub(crate) lacks_spares: bool,
+    /// The level that the nodes announce when they join.
+    pub(crate) level: Level,
 }
 
 impl Default for Settings {
@@ -247,6 +250,7 @@ impl Default for Settings {
             clock_interval: Duration::from_millis(50),
             prune_interval: Duration::from_secs(10),
             lacks_spares: false,
+            level: Level::NEWEST,
         }
     }
 }
@@ -446,8 +450,9 @@ impl Cluster {
     pub(crate) async fn begin(settings: Settings) -> Self {
         let world = World::default();
         let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+        let init = InitCluster { node: Some(node_record(settings.level)), ..init() };
         let first = Node::start(&world, NodeId(1), RaftId(1), 1, folder, settings).await;
-        first.metadata.init_cluster(init()).await.expect("an empty node can begin a cluster");
+        first.metadata.init_cluster(init).await.expect("an empty node can begin a cluster");
         Self { world, nodes: BTreeMap::from([(NodeId(1), first)]), settings }
     }
 
@@ -510,7 +515,7 @@ impl Cluster {
             .await
             .expect("a token can be made");
         let add = cluster_command::What::AddNode(AddNode {
-            node: Some(node_record()),
+            node: Some(node_record(self.settings.level)),
             join_token_hash: hash,
         });
         let id = NodeId(
@@ -612,13 +617,13 @@ pub(crate) fn cluster(what: cluster_command::What) -> Command {
     }
 }
 
-fn node_record() -> NodeRecord {
+fn node_record(level: Level) -> NodeRecord {
     NodeRecord {
         name: "node".to_owned(),
         zone: "zone".to_owned(),
         api_address: "127.0.0.1:1".to_owned(),
         rpc_address: "127.0.0.1:2".to_owned(),
-        version: "test".to_owned(),
+        version: level.announce("test"),
         api_scheme: "http".to_owned(),
         ..NodeRecord::default()
     }
@@ -631,7 +636,7 @@ pub(crate) fn init() -> InitCluster {
             cluster: Bytes::copy_from_slice(&CLUSTER.0),
             ..ClusterRecord::default()
         }),
-        node: Some(node_record()),
+        node: Some(node_record(Level::NEWEST)),
         devices: vec![DeviceRecord {
             weight: 1,
             label: "disk".to_owned(),

@@ -16,12 +16,8 @@ fn raise(level: u32) -> Command {
 }
 
 fn boot(supported: Level) -> Command {
-    boot_of(1, supported)
-}
-
-fn boot_of(node: u64, supported: Level) -> Command {
     harness::cluster(What::RegisterBoot(RegisterBoot {
-        node,
+        node: 1,
         boot: 1,
         version: supported.announce("test"),
         rpc_address: "127.0.0.1:2".to_owned(),
@@ -42,7 +38,7 @@ fn put_connector(name: &str, role: GroupRole) -> Command {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_field_of_level_3_is_refused_until_the_level_has_risen() {
-    let cluster = Cluster::begin(Settings::default()).await;
+    let cluster = Cluster::begin(Settings { level: Level::ONE, ..Settings::default() }).await;
     let metadata = &cluster.node(1).metadata;
     let propose = async |command| metadata.propose(GroupId::SYSTEM, command, later()).await;
     let role = GroupRole {
@@ -66,7 +62,7 @@ async fn a_field_of_level_3_is_refused_until_the_level_has_risen() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_field_waits_for_its_level() {
-    let cluster = Cluster::begin(Settings::default()).await;
+    let cluster = Cluster::begin(Settings { level: Level::ONE, ..Settings::default() }).await;
     let metadata = &cluster.node(1).metadata;
     let level = async || Level::of(&*metadata.snapshot(DATA, later()).await.unwrap()).unwrap();
     // Release 0.1.0 lacks the field `level`, so it stands for any new field.
@@ -99,11 +95,6 @@ async fn a_write_to_a_new_datasource_waits_for_the_voters_that_are_up() {
     let mut cluster = Cluster::grown(3, Settings::default()).await;
     let first = cluster.node(1).metadata.clone();
     let propose = async |command| first.propose(GroupId::SYSTEM, command, later()).await.unwrap();
-    for node in 1..=3 {
-        propose(boot_of(node, Level::THREE)).await;
-    }
-    let raise = RaiseLevel { level: 3, prepared_nodes: vec![1, 2, 3] };
-    propose(harness::cluster(What::RaiseLevel(raise))).await;
     for nodes_up in [3, 2] {
         if nodes_up == 2 {
             cluster.kill(NodeId(3)).await;

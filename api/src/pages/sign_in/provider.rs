@@ -124,7 +124,7 @@ fn cookies_for(
             lines.push((SET_COOKIE, site.flow_cookie(&other.suffix, "")));
         }
     }
-    lines.push((SET_COOKIE, site.flow_cookie(&flow.cookie_suffix(app), &value)));
+    lines.push((SET_COOKIE, site.flow_cookie(&flow.cookie_suffix(), &value)));
     AppendHeaders(lines)
 }
 

@@ -1,7 +1,6 @@
 //! `/a/skep/organisation`: what all pages and mails show of the organisation.
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{Organisation, OrganisationLink};
 use utoipa::ToSchema;
 
@@ -19,13 +18,13 @@ pub(crate) struct OrganisationMessage {
     name: Option<String>,
     /// A PNG, JPEG or WebP picture as a data URL of at most 64 KiB, or an empty text for none.
     logo: Option<String>,
-    /// Up to four links, such as the imprint, for pages and mails. It needs level 4.
+    /// Up to four links, such as the imprint, for pages and mails.
     #[serde(skip_serializing_if = "Option::is_none")]
     links: Option<Vec<LinkMessage>>,
-    /// A colour as `#rrggbb` with a contrast of 3:1 against white, or empty. It needs level 4.
+    /// A colour as `#rrggbb` with a contrast of 3:1 against white, or empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     accent: Option<String>,
-    /// The tag of the default language, such as `fr`, or empty for English. It needs level 4.
+    /// The tag of the default language, such as `fr`, or empty for English.
     #[serde(skip_serializing_if = "Option::is_none")]
     language: Option<String>,
 }
@@ -42,16 +41,14 @@ pub(crate) struct LinkMessage {
 }
 
 impl OrganisationMessage {
-    /// Leaves out what the cluster's level lacks, so that an older node accepts the answer back.
-    pub(super) fn of(caller: &Caller, stored: Organisation) -> Self {
-        let has_face = caller.service().metadata().level() >= Level::FOUR;
+    pub(super) fn of(stored: Organisation) -> Self {
         let links = stored.links.into_iter().map(|it| LinkMessage { label: it.label, url: it.url });
         Self {
             name: Some(stored.name),
             logo: Some(stored.logo),
-            links: has_face.then(|| links.collect()),
-            accent: has_face.then_some(stored.accent),
-            language: has_face.then_some(stored.language),
+            links: Some(links.collect()),
+            accent: Some(stored.accent),
+            language: Some(stored.language),
         }
     }
 }
@@ -67,7 +64,7 @@ pub(super) fn stored(caller: &Caller) -> Result<Organisation, Failure> {
 )]
 pub(crate) async fn get_organisation(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    Ok(answer(OrganisationMessage::of(&caller, stored(&caller)?)))
+    Ok(answer(OrganisationMessage::of(stored(&caller)?)))
 }
 
 /// Changes the organisation's name, logo, links, colour or default language.
@@ -92,5 +89,5 @@ pub(crate) async fn put_organisation(request: RestRequest) -> RestResult {
         language: sent.language.unwrap_or(was.language),
     };
     caller.service().put_organisation(proof, wanted.clone(), caller.context()).await?;
-    Ok(answer(OrganisationMessage::of(&caller, wanted)))
+    Ok(answer(OrganisationMessage::of(wanted)))
 }

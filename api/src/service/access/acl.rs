@@ -119,7 +119,7 @@ impl Service {
             };
             let grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
             let roots = view.workspace(row.workspace)?.unwrap_or_default().roots;
-            Ok((vec![GrantEdit { grant, roots: &roots, level: view.level()? }.add(&row)?], 1))
+            Ok((vec![GrantEdit { grant, roots: &roots }.add(&row)?], 1))
         };
         self.change_grants(&proof, plan, context).await?;
         Ok(row)
@@ -145,7 +145,7 @@ impl Service {
                 for grant in view.grants_on(id)? {
                     let mut found = rows.of_grant(&workspace, &grant);
                     found.retain(&matches);
-                    let edit = GrantEdit { grant, roots: &workspace.roots, level: view.level()? };
+                    let edit = GrantEdit { grant, roots: &workspace.roots };
                     count += found.len();
                     changed.extend((!found.is_empty()).then(|| edit.remove(&found)));
                 }

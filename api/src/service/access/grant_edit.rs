@@ -2,10 +2,7 @@
 //!
 //! Invariants: a row that names an entry changes the rights at no root beside it, present or
 //! future. A right that is withheld in the whole workspace is left in none of the grant's rows.
-//!
-//! Level 1 cannot store a rule for a single root, so there it stands for the whole workspace.
 
-use skep_metadata::level::Level;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{
     EntryRights, GrantRecord, Permission, RootRule, WorkspaceRoot,
@@ -20,7 +17,6 @@ pub(super) struct GrantEdit<'a> {
     pub(super) grant: GrantRecord,
     /// The roots of the grant's workspace.
     pub(super) roots: &'a [WorkspaceRoot],
-    pub(super) level: Level,
 }
 
 impl GrantEdit<'_> {
@@ -32,7 +28,7 @@ impl GrantEdit<'_> {
         }
         self.change(row, |rights| Some(added(row, rights)));
         let is_whole = row.inner.is_none() && row.root.is_none();
-        self.grant.caps_rows |= is_whole && self.level >= Level::TWO;
+        self.grant.caps_rows |= is_whole;
         if row.inner.is_none() && row.value == "0" {
             // A client may send `write` = 0 first on its way to read-only access.
             let is_closed = row.action == AclAction::Read
@@ -87,8 +83,8 @@ impl GrantEdit<'_> {
                 self.change_root(node, change);
             }
             (Some(node), _) => self.change_entry(node, change),
-            (None, Some(node)) if self.level >= Level::TWO => self.change_root(node, change),
-            (None, _) => {
+            (None, Some(node)) => self.change_root(node, change),
+            (None, None) => {
                 self.set_whole(change(bits::of_grant(&self.grant)));
                 for rule in &mut self.grant.root_rules {
                     if self.roots.iter().any(|root| rule.is_for(root)) {

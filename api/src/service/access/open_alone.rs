@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::lineage;
 use skep_metadata::state::rights::{self, DENIALS};
 use skep_metadata::system_view::SystemView;
@@ -65,9 +64,8 @@ pub(super) async fn needed(
         }
     }
     relatives.retain(|(_, entry)| *entry != named.0.as_slice());
-    let can_separate = service.metadata().level() >= Level::FOUR
-        && rights::is_restricted(&view, &named.0)?
-        && !rights::is_named_by_policy(&view, &named.0)?;
+    let can_separate =
+        rights::is_restricted(&view, &named.0)? && !rights::is_named_by_policy(&view, &named.0)?;
     for (datasource, entry) in relatives {
         let datasource = DatasourceId(datasource);
         let entry = EntryId::try_from(entry.as_ref()).unwrap_or_default();
@@ -158,7 +156,7 @@ impl IdChange {
                     grant.at.push(EntryRights { datasource, entry, ..row });
                 }
                 count += found.len();
-                let edit = GrantEdit { grant, roots: &workspace.roots, level: view.level()? };
+                let edit = GrantEdit { grant, roots: &workspace.roots };
                 changed.push(edit.remove(&found));
             }
         }

@@ -8,7 +8,6 @@ mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{FeedPosition, Loss, people_query};
 use skep_placement::ids::{DatasourceId, EntryId};
@@ -31,9 +30,6 @@ pub(super) async fn run(service: &Service) {
     loop {
         sleep(if is_behind { limits::SIGNAL_PAUSE } else { limits::LOSS_INTERVAL }).await;
         is_behind = false;
-        if service.metadata().level() < Level::FOUR {
-            continue;
-        }
         let led = led_datasources(service).await;
         positions.retain(|datasource, _| led.contains(datasource));
         for datasource in led {

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use skep_metadata::level::Level;
 use skep_metadata::state::lineage;
 use skep_metadata::state::rights::gate::{Asking, FileRule, Person, Rules};
 use skep_metadata::state::rights::{Facts, entry_rules};
@@ -63,9 +62,7 @@ pub(super) async fn complete(
     let found = locate(metadata, item, deadline).await?;
     let own = found.entry.as_ref().map(|entry| &entry.entry);
     line.entry = own.cloned().unwrap_or_default();
-    if metadata.level() >= Level::TWO {
-        line.within = found.ancestors.iter().chain(own).rev().take(ENTRIES_MAX).cloned().collect();
-    }
+    line.within = found.ancestors.iter().chain(own).rev().take(ENTRIES_MAX).cloned().collect();
     line.rule = rule_of(&metadata.system_stale(), line, item, &found)?.unwrap_or_default();
     Ok(())
 }

@@ -2,7 +2,6 @@
 //!
 //! The API never names a target: only an operator on a node decides where the cluster's data goes.
 
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{NodeState, RequestBackup, backup_command};
 use skep_placement::ids::NodeId;
@@ -24,9 +23,6 @@ pub(crate) async fn request(
     let Some(schedule) = record.schedule else {
         return refuse("backups have no target yet; run `skep backup schedule TARGET` on a node");
     };
-    if view.level()? < Level::FOUR {
-        return refuse("until the upgrade is finished, use `skep backup run TARGET` on a node");
-    }
     if view.node(NodeId(schedule.node))?.is_some_and(|node| node.state() == NodeState::Removed) {
         return refuse(
             "the node that wrote this folder was removed; run `skep backup schedule TARGET` on \

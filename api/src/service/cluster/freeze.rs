@@ -1,6 +1,5 @@
 //! Applies the freeze of a datasource to operators and administrators, whom rights do not bind.
 
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Command, CopyFreeze, TreeCommand, command, tree_command};
 use skep_placement::ids::DatasourceId;
@@ -19,17 +18,13 @@ impl Service {
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let view = self.metadata().system(context.deadline()).await?;
-        if view.level()? >= Level::TWO {
-            let record = datasource_named(&view, name)?;
-            let copy = CopyFreeze { frozen: record.frozen, as_of: view.stamp()? };
-            let tree = TreeCommand { what: Some(tree_command::What::CopyFreeze(copy)) };
-            let command = Command { what: Some(command::What::Tree(tree)), ..Command::default() };
-            for part in view.parts_of(record.whole())? {
-                let group = DatasourceId(part.id).into();
-                self.metadata()
-                    .propose(group, command.clone(), context.continued().deadline())
-                    .await?;
-            }
+        let record = datasource_named(&view, name)?;
+        let copy = CopyFreeze { frozen: record.frozen, as_of: view.stamp()? };
+        let tree = TreeCommand { what: Some(tree_command::What::CopyFreeze(copy)) };
+        let command = Command { what: Some(command::What::Tree(tree)), ..Command::default() };
+        for part in view.parts_of(record.whole())? {
+            let group = DatasourceId(part.id).into();
+            self.metadata().propose(group, command.clone(), context.continued().deadline()).await?;
         }
         Ok(())
     }

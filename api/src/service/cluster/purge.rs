@@ -4,7 +4,6 @@
 //! any step can be repeated.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     ContentCommand, DatasourceRecord, DeletedPage, DeletedQuery, PurgeFiles, TakeContentsApart,
@@ -35,7 +34,7 @@ impl Service {
     ) -> Result<u64, Failure> {
         let workers = view.cluster()?.unwrap_or_default().workers;
         let is_paused = workers.get(WorkerName::Collection.as_str()).is_some_and(|it| it.paused);
-        if is_paused || view.level()? < Level::TWO || check_may_purge(view, record).is_err() {
+        if is_paused || check_may_purge(view, record).is_err() {
             return Ok(0);
         }
         let datasource = DatasourceId(record.id);
@@ -64,10 +63,6 @@ impl Service {
         mode: ActionMode,
         context: &RequestContext,
     ) -> Result<DeletedPage, Failure> {
-        if view.level()? < Level::TWO {
-            let why = "a purge needs level 2: finish the upgrade first; see `skep upgrade status`";
-            return Err(Failure::new(ErrorCode::Conflict, why));
-        }
         let datasource = DatasourceId(record.id);
         let deleted_until = wanted.deleted_until;
         let found = self.query_as_cluster(datasource, query::What::Deleted(wanted)).await?;

@@ -3,7 +3,6 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{EditorSave, VersionProperties};
 
 /// The additions to a [`PutRequest`](super::PutRequest).
@@ -17,9 +16,9 @@ pub(crate) struct PutExtras {
     pub(crate) want_md5: bool,
     /// Marks the parents that the write creates as implicit.
     pub(crate) implicit_parents: bool,
-    /// The marks by which a link's visitor may fill their own empty file. They need level 3.
+    /// The marks by which a link's visitor may fill their own empty file.
     pub(crate) visitor_marks: Vec<Bytes>,
-    /// The conditions of an office editor's save. They need level 4.
+    /// The conditions of an office editor's save.
     pub(crate) editor: Option<Box<EditorSave>>,
 }
 
@@ -31,11 +30,10 @@ impl PutExtras {
     }
 
     /// Returns the properties to store, or `None` if there are none or the level has none.
-    pub(super) fn into_properties(mut self, level: Level) -> Option<VersionProperties> {
+    pub(super) fn into_properties(mut self) -> Option<VersionProperties> {
         if let Some(checksum) = self.checksum.get() {
             self.properties.checksum.clone_from(checksum);
         }
-        Some(self.properties)
-            .filter(|it| level >= Level::TWO && *it != VersionProperties::default())
+        Some(self.properties).filter(|it| *it != VersionProperties::default())
     }
 }

@@ -1,6 +1,5 @@
 //! Opens a file as a listing of the same request has shown it, whatever its name is by now.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{ContentQuery, EntryPath, answer, query};
 use skep_placement::ids::{EntryId, VersionId};
 
@@ -30,7 +29,7 @@ impl Service {
             path: Some(EntryPath::new(id_bytes(file.0), Vec::new())),
             version: id_bytes(version.0),
             chunks_max: limits::CHUNKS_PER_PAGE,
-            was_listed: self.metadata().level() >= Level::TWO,
+            was_listed: true,
             ..ContentQuery::default()
         });
         let answer::What::Content(first) = self.ask(&mut proof, question, context).await? else {

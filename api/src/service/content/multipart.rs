@@ -12,7 +12,6 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::multipart_query::What as Asked;
 use skep_metadata::wire::meta::v1::{
     ContentCommand, MultipartAnswer, MultipartQuery, MultipartRecord, PutPart, Query, answer,
@@ -25,7 +24,6 @@ use tokio::time::Instant;
 pub(crate) use self::completion::{complete, read_parts};
 use super::extras::PutExtras;
 use super::quota::Growth;
-use super::upload_pin::UploadPin;
 use super::{INLINE_LENGTH_BYTES_MAX, OpenFile, PutRequest, md5_bytes, write_request};
 use crate::app::Caller;
 use crate::auth::rights::WriteContent;
@@ -80,12 +78,8 @@ pub(crate) async fn open(
     let (service, context) = (caller.service(), caller.context().aside());
     let mut proof = caller.at::<WriteContent>(path)?;
     service.ensure_home(&mut proof, &context).await?;
-    let pin = if service.metadata().level() >= Level::THREE {
-        let (pin, _found) = service.take_pin(&mut proof, &context).await?;
-        service.loosened(pin, proof.subject(), &context).await?
-    } else {
-        UploadPin::AT_COMMIT
-    };
+    let (pin, _found) = service.take_pin(&mut proof, &context).await?;
+    let pin = service.loosened(pin, proof.subject(), &context).await?;
     let open = content_command::What::OpenMultipart(MultipartRecord {
         id: id.bytes(),
         version: match id {
@@ -95,7 +89,7 @@ pub(crate) async fn open(
         workspace: proof.subject().workspace().id.clone(),
         path: path.to_string(),
         options: Some(options),
-        began_at: if service.metadata().level() >= Level::FOUR { service.now_micros() } else { 0 },
+        began_at: service.now_micros(),
         pinned_folder: pin.folder.map(id_bytes).unwrap_or_default(),
         pinned_file: pin.file.map(id_bytes).unwrap_or_default(),
         ..MultipartRecord::default()

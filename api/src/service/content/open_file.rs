@@ -82,7 +82,7 @@ impl Service {
         request: OpenRequest,
         context: &RequestContext,
     ) -> Result<ContentAnswer, Failure> {
-        let with_hidden = self.reads_hidden(proof);
+        let with_hidden = Self::reads_hidden(proof);
         let question = |place: &Place| {
             query::What::Content(ContentQuery {
                 path: Some(place.entry()),

@@ -9,7 +9,6 @@
 
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{
     Absence, Command, Entry, PathPin, Precondition, Query, StatQuery, TreeCommand, answer, command,
@@ -118,7 +117,7 @@ impl Service {
             condition.get_or_insert_default().within.push(id_bytes(folder));
         }
         let file = pin.file.filter(|_| !pin.ignores_file);
-        if let Some(since) = pin.since.filter(|_| self.metadata().level() >= Level::THREE) {
+        if let Some(since) = pin.since {
             let condition = condition.get_or_insert_default();
             let mut path = place.entry();
             if pin.ignores_file {
@@ -151,9 +150,8 @@ impl Service {
 /// Returns true if any entry that has left a path could be a restricted one.
 fn needs_history(service: &Service) -> Result<bool, Failure> {
     let view = service.metadata().system_stale();
-    Ok(service.metadata().level() >= Level::FOUR
-        && (rights::has_restricted_entries(&view)?
-            || !rights::note_restrictions(&view)?.namespaces.is_empty()))
+    Ok(rights::has_restricted_entries(&view)?
+        || !rights::note_restrictions(&view)?.namespaces.is_empty())
 }
 
 /// Prepares a commit for another attempt: accepts or refuses each change of its pinned path. Other

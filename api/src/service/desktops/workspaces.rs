@@ -8,7 +8,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::DESKTOP_WORKSPACES_MAX;
 use skep_metadata::state::rights::{self, Resource, Target};
 use skep_metadata::system_view::SystemView;
@@ -67,7 +66,7 @@ pub(crate) async fn show(
     }
     shown.truncate(DESKTOP_WORKSPACES_MAX);
     mark_overlaps(caller.view(), &mut shown)?;
-    if shown != was.workspaces && caller.service().metadata().level() >= Level::THREE {
+    if shown != was.workspaces {
         // Syncing must go on while a disk is full. The next listing tries again.
         if let Err(failure) = store(caller, shown, was.changed_at).await {
             tracing::debug!(%failure, "the workspaces of a desktop were not recorded");

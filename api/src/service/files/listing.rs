@@ -4,7 +4,6 @@
 //! meanwhile appears exactly once.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     Entry, EntryKind, EntryPage, EntryPath, ListQuery, answer, query,
 };
@@ -60,7 +59,7 @@ impl Service {
     /// Returns true if the later pages of a read can take their members from the first page's
     /// stamp.
     pub(super) fn can_pin_members(&self, place: &Place) -> bool {
-        place.instant() == 0 && !place.spans_parts() && self.metadata().level() >= Level::TWO
+        place.instant() == 0 && !place.spans_parts()
     }
 
     /// Opens a folder and reads its first page. Creates the user's home folder on first use.

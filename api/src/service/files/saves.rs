@@ -2,25 +2,23 @@
 //! several steps. The group decides whether it is one.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::policy::Rules;
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, Command, Entry, EntryPath, HoldsStill, LocateAnswer, LocateManyQuery, Query,
-    Restrictions, Saver, TreeBatch, TreeCommand, answer, batch_step, command, query,
+    Command, Entry, EntryPath, LocateAnswer, LocateManyQuery, Query, Restrictions, Saver,
+    TreeCommand, answer, batch_step, command, query,
 };
 use skep_placement::ids::EntryId;
 
-use super::tree::{StatRequest, is_folder};
-use crate::app::Caller;
-use crate::auth::rights::{Action, Authorized, ReadTree, WriteTree};
+use super::tree::is_folder;
+use crate::auth::rights::{Action, Authorized};
 use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::request::quirks::Quirk;
+use crate::service::Service;
 use crate::service::paths::place::Place;
-use crate::service::{Service, id_bytes};
 
 impl Service {
     /// Completes a tree command that may overwrite a file, or may be a step of a save.
@@ -37,7 +35,7 @@ impl Service {
         let began = context.save_step_at.filter(|_| !who.identity().link);
         let may_overwrite =
             matches!(what, What::MoveEntry(_) | What::CopyEntry(_) | What::Batch(_));
-        if self.metadata().level() < Level::TWO || (began.is_none() && !may_overwrite) {
+        if began.is_none() && !may_overwrite {
             return Ok(());
         }
         // This view is at least as recent as the one that authorized the request.
@@ -56,7 +54,7 @@ impl Service {
                     sent.shared.push(file.clone());
                 }
             }
-            if !sent.entries.is_empty() && self.metadata().level() >= Level::FOUR {
+            if !sent.entries.is_empty() {
                 sent.dates = rights::restriction_dates(&view, &sent.entries)?;
             }
             (sent.namespaces, sent.opening) = (all.namespaces, all.opening);
@@ -64,8 +62,7 @@ impl Service {
             command.saver = Some(Saver {
                 credential: who.identity().user.0.into_iter().chain(token).collect(),
                 request_micros: u64::try_from(began.elapsed().as_micros()).unwrap_or(0),
-                deletes_first: self.metadata().level() >= Level::THREE
-                    && Quirk::DeletesBeforeSaving.applies(&context.facts),
+                deletes_first: Quirk::DeletesBeforeSaving.applies(&context.facts),
             });
         }
         command.restrictions = (sent != Restrictions::default()).then_some(sent);
@@ -86,7 +83,7 @@ impl Service {
         // A new file has no shares, so most uploads need no query.
         let paths = match what {
             What::PutFile(put) if may_inherit => vec![&put.path],
-            What::CreateFolder(folder) if may_inherit && self.metadata().level() >= Level::FOUR => {
+            What::CreateFolder(folder) if may_inherit => {
                 vec![&folder.path]
             }
             What::SetLock(lock) if may_inherit => vec![&lock.path],
@@ -157,35 +154,6 @@ impl Service {
     }
 }
 
-/// Refuses to let a job bring a file to a free name that would pass on restrictions. From level 4,
-/// the job passes them on.
-pub(crate) async fn check_arrival_by_job(
-    caller: &Caller,
-    source: Authorized<ReadTree, Place>,
-    target: &Authorized<WriteTree, Place>,
-    keeps_lineage: bool,
-) -> Result<(), Failure> {
-    let service = caller.service();
-    if service.metadata().level() >= Level::FOUR {
-        return Ok(());
-    }
-    let context = caller.context().aside().continued();
-    let path = target.subject().entry();
-    let found = locate(service, target.subject(), vec![path.clone()], &context).await?;
-    if found.iter().all(|it| it.predecessor.is_empty()) {
-        return Ok(());
-    }
-    let source = service.stat(source, StatRequest::default(), &context).await?;
-    if is_folder(&source) {
-        return Ok(());
-    }
-    // The root is related to no file.
-    let arriving = if keeps_lineage { source.entry } else { id_bytes(EntryId::ROOT.0) };
-    let check = HoldsStill { path: Some(path), arriving, ..HoldsStill::default() };
-    let steps = vec![BatchStep { what: Some(batch_step::What::HoldsStill(check)) }];
-    service.propose_tree(target, What::Batch(TreeBatch { steps }), &context).await.map(drop)
-}
-
 /// Finds the entries at some paths, and the other files that a save there may concern.
 pub(in crate::service) async fn locate(
     service: &Service,
@@ -193,16 +161,14 @@ pub(in crate::service) async fn locate(
     paths: Vec<EntryPath>,
     context: &RequestContext,
 ) -> Result<Vec<LocateAnswer>, Failure> {
-    let level = service.metadata().level();
     // The request is older when its command is applied, but at most until its deadline.
     let age = context.save_step_at.map(|began| context.deadline().duration_since(began));
     let may_inherit = rights::has_restricted_entries(&service.metadata().system_stale())?;
-    let age = age.filter(|_| may_inherit && level >= Level::FOUR);
+    let age = age.filter(|_| may_inherit);
     let wanted = LocateManyQuery {
         paths,
         without_names: true,
-        with_save_partners: level >= Level::TWO,
-        with_predecessors: level == Level::THREE,
+        with_save_partners: true,
         request_micros: age.map(|age| u64::try_from(age.as_micros()).unwrap_or(0)),
         ..LocateManyQuery::default()
     };

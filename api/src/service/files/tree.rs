@@ -1,7 +1,6 @@
 //! Basic tree operations: stat, list versions, create a folder, delete and set times.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{
     Absence, CreateFolder, DeleteEntry, Entry, EntryKind, Precondition, SetTimes, StatQuery,
@@ -187,9 +186,7 @@ impl Service {
         let permanently =
             request.permanently || place.is_in_recycle_bin() || !place.has_recycle_bin();
         // The folder at the address of the bin may be an ordinary one, which only its group knows.
-        let may_recycle = !request.permanently
-            && place.has_recycle_bin()
-            && (!permanently || self.metadata().level() >= Level::TWO);
+        let may_recycle = !request.permanently && place.has_recycle_bin();
         DeleteEntry {
             path: Some(place.entry()),
             only_from_bin: permanently && may_recycle,

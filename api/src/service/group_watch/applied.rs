@@ -42,7 +42,7 @@ pub(crate) async fn wait_here(service: &Service, group: GroupId, after: u64) -> 
     is_running.then(|| Bytes::from_static(WAITED))
 }
 
-/// Lets a voter wait. Returns `None` if it fails, as one of release 0.1.0 does.
+/// Lets a voter wait. Returns `None` if it fails.
 async fn wait_elsewhere(service: &Service, group: GroupId, after: u64) -> Option<Bytes> {
     let (port, voter) = (service.node(), live_voter(service, group)?);
     let call = port.ask_peer(voter, PeerRequest::Applied { group: group.0, after });

@@ -13,7 +13,6 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     ChangeKind, ChangesPage, ChangesQuery, EntryKind, EntryPlace, FeedChange, answer, query,
 };
@@ -363,8 +362,7 @@ impl Follower {
 
     /// Returns the position after all changes that the group had when it answered.
     fn end_of(&self, page: &ChangesPage) -> FeedPosition {
-        let can_move = self.place().is_share() && self.service.metadata().level() >= Level::TWO;
-        let group = can_move.then_some(self.place().datasource().0);
+        let group = self.place().is_share().then_some(self.place().datasource().0);
         FeedPosition { generation: page.generation, index: page.end_index, sub: u32::MAX, group }
     }
 

@@ -3,7 +3,6 @@
 //! Stamps never decrease, so they stay ahead after the clock has been corrected. A restore to such
 //! an instant would also undo changes that were made before it.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{TimeGapsQuery, answer, query};
 use skep_placement::ids::DatasourceId;
 
@@ -21,9 +20,6 @@ impl Service {
         datasource: DatasourceId,
         at: u64,
     ) -> Result<(), Failure> {
-        if self.metadata().level() < Level::TWO {
-            return Ok(());
-        }
         let found =
             self.query_as_cluster(datasource, query::What::TimeGaps(TimeGapsQuery {})).await?;
         let Some(answer::What::TimeGaps(record)) = found.what else { return Ok(()) };

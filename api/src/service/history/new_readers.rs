@@ -9,7 +9,6 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::lineage;
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::{
@@ -83,7 +82,7 @@ impl Service {
             .unzip();
         self.refuse_exposure(place, &replaced, context).await?;
         self.refuse_publication(place, &namesakes, context).await?;
-        let is_sent = !former.is_empty() && self.metadata().level() >= Level::THREE;
+        let is_sent = !former.is_empty();
         Ok(CheckedParents(is_sent.then(|| Box::new(pin))))
     }
 
@@ -202,7 +201,7 @@ pub(in crate::service) fn is_own_past(source: &Place, target: &Place) -> bool {
 }
 
 /// Fails if the past would go into another entry of a recycle bin, which has other restrictions.
-pub(in crate::service) fn refuse_bin_namesake(page: &DiffPage) -> Result<(), Failure> {
+fn refuse_bin_namesake(page: &DiffPage) -> Result<(), Failure> {
     if page.is_in_bin_namesake {
         let why = "another entry in the recycle bin has this name now; rename or delete it first";
         return Err(Failure::new(ErrorCode::Conflict, why));

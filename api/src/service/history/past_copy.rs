@@ -6,7 +6,6 @@
 //! into the source's folder keeps the restrictions, by the lineage of its ids.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::query::path_bytes;
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
@@ -25,7 +24,6 @@ use crate::service::collected_size::CollectedSize;
 use crate::service::content::may_hold;
 use crate::service::files::transfer::{TransferRequest, Transferred};
 use crate::service::files::tree::{StatRequest, absent_or_fault, is_folder};
-use crate::service::objects::spelling;
 use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes, required};
 
@@ -193,8 +191,8 @@ impl Service {
             path: Some(path),
             after,
             at,
-            skips_missing: from.subject().instant() != 0 && self.metadata().level() >= Level::THREE,
-            with_hidden: self.reads_hidden(from),
+            skips_missing: from.subject().instant() != 0,
+            with_hidden: Self::reads_hidden(from),
             ..WalkQuery::default()
         };
         match self.query(from, query::What::Walk(question), context).await?.what {
@@ -213,7 +211,7 @@ impl Service {
         condition: Option<&Precondition>,
     ) -> Result<(Vec<batch_step::What>, usize), Failure> {
         let source = from.subject();
-        let with_hidden = self.reads_hidden(from);
+        let with_hidden = Self::reads_hidden(from);
         let (target, path) = (to.subject(), to.subject().entry());
         let is_restore = keeps_lineage((source, target), was, there);
         let kept = self.kept_lineages(source, to)?;
@@ -270,12 +268,7 @@ impl Service {
         for walked in below.iter().filter(|walked| !walked.is_of_bin()) {
             let Some(entry) = &walked.entry else { continue };
             let path = EntryPath::new(item.clone(), walked.names.clone());
-            steps.push(self.recreate_step(
-                spelling::as_stored(self, path),
-                id_for(entry),
-                entry,
-                with_hidden,
-            ));
+            steps.push(self.recreate_step(path.exact(), id_for(entry), entry, with_hidden));
         }
         Ok((steps, at))
     }

@@ -14,11 +14,9 @@ mod former_bucket;
 pub(in crate::service) mod former_home;
 pub(in crate::service) mod headway;
 mod leavers_locks;
-mod level1;
 pub mod operator;
 mod plan;
 
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Command, RestorePlan, TreeBatch, tree_command};
 use skep_placement::ids::RecordId;
@@ -114,9 +112,6 @@ impl Service {
         mut settings: RestoreSettings,
         context: &RequestContext,
     ) -> Result<Option<Restored>, Failure> {
-        if self.metadata().level() < Level::TWO {
-            return Ok(None);
-        }
         let (plan, _) = self.ask_for_plan(to, &settings, &context.continued()).await?;
         if plan.is_elsewhere || (plan.total == 0 && plan.etag.is_empty()) {
             return Ok(None);
@@ -160,8 +155,7 @@ impl Service {
         for _ in 0..TRIES {
             let once = context.continued().once();
             let (steps, restored) = match self.plan_step(proof, settings, &once).await {
-                Ok(Some(planned)) => planned,
-                Ok(None) => continue,
+                Ok(planned) => planned,
                 Err(refusal) => {
                     failure = refusal;
                     break;

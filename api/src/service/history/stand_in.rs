@@ -8,7 +8,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::wire::meta::v1::batch_step::What;
@@ -52,9 +51,6 @@ pub(super) async fn replacing_steps(
     restore: &MoveEntry,
     context: &RequestContext,
 ) -> Result<Option<Vec<What>>, Failure> {
-    if service.metadata().level() < Level::THREE {
-        return Ok(None);
-    }
     let there = stat(service, place, place.entry()).await?;
     let Some(stand_in) =
         there.filter(|it| is_folder(it) && lineage::are_related(&it.entry, &restore.expected))

@@ -2,7 +2,6 @@
 //!
 //! To read versions, use [`Service::versions`] and [`Service::open_file`].
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     DeleteVersion, DescribeVersion, Entry, LocateAnswer, LocateQuery, Precondition, Query,
     UseVersion, VersionRecord, answer, query, tree_command,
@@ -70,14 +69,9 @@ impl Service {
         self.change_version(proof, tree_command::What::DescribeVersion(command), context).await
     }
 
-    /// Returns true if the caller may read and restore hidden versions at past instants.
-    pub(in crate::service) fn shows_hidden<A: Action>(&self, proof: &Authorized<A, Place>) -> bool {
-        proof.is_by_administrator() && self.metadata().level() >= Level::THREE
-    }
-
-    /// Like [`Service::shows_hidden`], and false unless the proof's own place is in the past.
-    pub(in crate::service) fn reads_hidden<A: Action>(&self, proof: &Authorized<A, Place>) -> bool {
-        proof.subject().instant() != 0 && self.shows_hidden(proof)
+    /// Returns true if the caller reads hidden versions, as administrators do in the past.
+    pub(in crate::service) fn reads_hidden<A: Action>(proof: &Authorized<A, Place>) -> bool {
+        proof.subject().instant() != 0 && proof.is_by_administrator()
     }
 
     /// Deletes a version that is not the current one. Administrators still find it in the past,

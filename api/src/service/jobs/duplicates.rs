@@ -19,7 +19,6 @@ use super::staged_copy::staged_root;
 use super::unrestricted::Unrestricted;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::objects::spelling;
 use crate::service::{Service, id_bytes};
 
 /// Returns true if both sides have been visible for long enough that a person may have acted on it.
@@ -71,7 +70,7 @@ pub(super) async fn return_source(
         return Ok(false);
     }
     let place = EntryPath::new(id_bytes(route.parent), vec![route.name.clone()]);
-    let place = spelling::as_stored(service, place);
+    let place = place.exact();
     let back = MoveEntry { from: Some(hidden), to: Some(place), ..MoveEntry::default() };
     match from.change(tree_command::What::MoveEntry(back)).await {
         // Its user has moved on. The history still has the source.

@@ -73,7 +73,7 @@ impl TransferEndpoints {
         }
         let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
         let from = Place::find(&view, &who, node.parse()?)?;
-        let to = Place::find(&view, &who, spelling::target(&view, &from, target.clone())?)?;
+        let to = Place::find(&view, &who, spelling::target(&from, target.clone()))?;
         check_copy(&from, &to)?;
         let removal = match kind {
             JobKind::Move => {

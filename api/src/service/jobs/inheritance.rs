@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use skep_metadata::level::Level;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -20,15 +19,9 @@ use super::position::JobPosition;
 use super::steps::retried;
 use super::unrestricted::Unrestricted;
 use crate::error_code::{ErrorCode, Failure};
-use crate::request::context::RequestContext;
 use crate::service::files::saves;
 use crate::service::files::tree::entry_id;
-use crate::service::{Service, id_bytes};
-
-/// Returns true if the job of this request must pass on restrictions.
-pub(super) fn applies(service: &Service, context: &RequestContext) -> bool {
-    context.save_step_at.is_some() && service.metadata().level() >= Level::FOUR
-}
+use crate::service::id_bytes;
 
 /// Returns the time of a job's request, from which the hour counts back.
 pub(super) fn requested_at(running: &ClaimedJob) -> Instant {

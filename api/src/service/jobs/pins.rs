@@ -3,7 +3,6 @@
 //! Invariant: a job transfers only those sources, and only into that target folder, even if it is
 //! run again much later. Another entry that has taken the name may have other readers.
 
-use skep_metadata::level::Level;
 use std::sync::Arc;
 
 use super::{TransferParameters, TransferSources};
@@ -11,7 +10,7 @@ use crate::auth::rights::{Action, Authorized, WriteTree};
 use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::Service;
-use crate::service::files::tree::{StatRequest, entry_id, is_folder};
+use crate::service::files::tree::{StatRequest, entry_id};
 use crate::service::paths::place::Place;
 
 impl Service {
@@ -67,11 +66,6 @@ impl Service {
     ) -> Result<String, Failure> {
         let context = context.continued();
         let found = self.stat_if_exists(&mut proof, StatRequest::default(), &context).await?;
-        // At level 1, a file that a program saves by a rename gets a new id.
-        let keeps_ids = self.metadata().level() >= Level::TWO;
-        Ok(found
-            .filter(|entry| keeps_ids || is_folder(entry))
-            .map(|entry| entry_id(&entry).to_string())
-            .unwrap_or_default())
+        Ok(found.map(|entry| entry_id(&entry).to_string()).unwrap_or_default())
     }
 }

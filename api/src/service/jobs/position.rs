@@ -68,7 +68,7 @@ pub(crate) struct JobPosition {
     pub is_linking: bool,
     /// The id and the ETag of the entry that was at the target then.
     pub replaced: Option<(String, String)>,
-    /// Set for a move that carries versions, comments and shares, which needs level 2.
+    /// Set for a move that carries versions, comments and shares.
     pub route: Option<MoveRoute>,
     /// True if a part of the item's past is out of the user's reach, and was left out.
     pub is_incomplete: bool,

@@ -31,6 +31,7 @@ use super::unrestricted::Unrestricted;
 use super::{carried_notes, switch_over};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::Service;
 use crate::service::files::tree::{entry_id, is_folder};
 use crate::service::history::new_readers::KeptLineages;
 use crate::service::history::past_copy::check_downloadable;
@@ -377,7 +378,7 @@ impl<'a> StagedCopy<'a> {
             of_version: entry.version.clone(),
             condition: Some(Precondition { must_not_exist: true, ..Precondition::default() }),
             keep_mtime: true,
-            with_hidden: self.running.service().reads_hidden(&self.endpoints.source),
+            with_hidden: Service::reads_hidden(&self.endpoints.source),
             mtime: entry.mtime,
             ..UseVersion::default()
         };

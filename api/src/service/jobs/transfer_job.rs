@@ -7,7 +7,6 @@
 use std::sync::Arc;
 
 use skep_admission::out_of_line;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, Precondition, tree_command,
 };
@@ -215,10 +214,7 @@ async fn begin(
     let (from, to) = (endpoints.source.subject(), endpoints.target.subject());
     position.begun_at = stamp.max(since);
     position.at = if is_folder(source) && from.instant() == 0 { position.begun_at } else { 0 };
-    if endpoints.removal.is_some()
-        && endpoints.is_across()
-        && running.service().metadata().level() >= Level::TWO
-    {
+    if endpoints.removal.is_some() && endpoints.is_across() {
         let parent = EntryId::try_from(source.parent.as_ref()).unwrap_or_default().0;
         let (from, to) = (from.datasource().0, to.datasource().0);
         position.route = Some(MoveRoute { from, to, parent, name: source.name.clone() });

@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use s3s::path::check_bucket_name;
-use skep_metadata::level::Level;
 use skep_metadata::state::policy;
 use skep_metadata::state::rights::{self, Identity, bits};
 use skep_metadata::system_view::SystemView;
@@ -67,11 +66,8 @@ pub(crate) fn configurable(caller: &Caller, name: &str) -> Result<Arc<WorkspaceR
     Ok(workspace)
 }
 
-/// Returns the stamp from which the cluster has had level 4. Below that, it is after every stamp.
+/// Returns the stamp from which the cluster has had level 4.
 pub(crate) fn level_four_at(view: &SystemView) -> Result<u64, Failure> {
-    if view.level()? < Level::FOUR {
-        return Ok(u64::MAX);
-    }
     Ok(view.cluster()?.unwrap_or_default().level_four_at)
 }
 
@@ -278,17 +274,11 @@ async fn ensure_datasource(caller: &Caller) -> Result<(), Failure> {
     let default = view.cluster().map(Option::unwrap_or_default)?.default_policy;
     let has_default = record.policy == default && !record.current_only;
     if is_new || (has_default && is_unused(&caller, DatasourceId(record.id)).await?) {
-        if caller.view().level()? >= Level::TWO {
-            let spread = caller.view().spread_command(record.whole())?;
-            service
-                .propose_cluster(&caller.administer()?, spread, &caller.context().aside())
-                .await?;
-        }
-        let kept = (caller.view().level()? >= Level::THREE).then(|| policy::keep_for_history().id);
+        let spread = caller.view().spread_command(record.whole())?;
+        service.propose_cluster(&caller.administer()?, spread, &caller.context().aside()).await?;
         let change = cluster_command::What::ChangeDatasource(ChangeDatasource {
             datasource: record.id,
-            clear_policy: kept.is_none(),
-            policy: kept.unwrap_or_default(),
+            policy: policy::keep_for_history().id,
             ..ChangeDatasource::default()
         });
         service.propose_cluster(&caller.administer()?, change, caller.context()).await?;

@@ -1,7 +1,6 @@
 //! Reads keys in byte order, across the roots of a bucket, and the versions of a key.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     CurrentRecord, Entry, KeyPage, KeysQuery, VersionRecord, VersionsQuery, answer, query,
 };
@@ -102,18 +101,13 @@ async fn ask(
 pub(crate) async fn older_versions(
     caller: &Caller,
     object: &ObjectPath,
-    mut after: Option<VersionId>,
+    after: Option<VersionId>,
     most: usize,
 ) -> Result<Vec<VersionRecord>, Failure> {
     let mut proof = caller.at::<ReadTree>(&object.path)?;
     let mut asked = VersionsQuery { path: Some(proof.subject().entry()), ..Default::default() };
-    // Below level 3, the pages before `after` must be read too.
-    if let Some(after) = after.take_if(|_| caller.service().metadata().level() >= Level::THREE) {
-        asked.before_version = after.0.to_vec().into();
-    }
-    if after.is_none() {
-        asked.limit = u32::try_from(most + 1).unwrap_or(0);
-    }
+    asked.before_version = after.map(|after| after.0.to_vec().into()).unwrap_or_default();
+    asked.limit = u32::try_from(most + 1).unwrap_or(0);
     let mut older = Vec::new();
     loop {
         let question = query::What::Versions(asked.clone());
@@ -124,13 +118,11 @@ pub(crate) async fn older_versions(
         asked.before_version.clear();
         for version in page.versions {
             asked.before = version.number;
-            if after.take_if(|after| version.version == after.0.as_slice()).is_some() {
-                older.clear();
-            } else if version.version != current && older.len() < most {
+            if version.version != current && older.len() < most {
                 older.push(version);
             }
         }
-        if !page.more || (after.is_none() && older.len() == most) {
+        if !page.more || older.len() == most {
             return Ok(older);
         }
     }

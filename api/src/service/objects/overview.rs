@@ -9,7 +9,6 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{Query, WorkspaceRecord, answer, query};
 use skep_placement::ids::DatasourceId;
 use tokio::time::Instant;
@@ -69,12 +68,11 @@ async fn summary(
     bucket: WorkspaceRecord,
     deadline: Instant,
 ) -> Result<BucketSummary, Failure> {
-    let has_rules = caller.view().level()? >= Level::THREE;
     let rules = match bucket.roots.first() {
-        Some(root) if has_rules => {
+        Some(root) => {
             rules_of(caller, DatasourceId(root.datasource), root.entry.clone(), deadline).await
         }
-        _ => Some(BucketRulesSummary::default()),
+        None => Some(BucketRulesSummary::default()),
     };
     Ok(BucketSummary { is_public: public::is_open(caller, &bucket)?, name: bucket.slug, rules })
 }

@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use skep_metadata::level::Level;
 use skep_metadata::state::people::is_internal;
 use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::{SystemView, WorkspaceClass};
@@ -32,10 +31,8 @@ pub(crate) async fn open(
     check_may_publish(caller).map_err(|failure| failure.at("a public bucket counts as a link"))?;
     let proof = caller.at::<ReadContent>(&name.parse()?)?;
     public.author = id_bytes(caller.user().0);
-    if caller.view().level()? >= Level::FOUR {
-        let last = caller.service().last_stamp(proof.subject().datasource()).await?;
-        public.changed_at = caller.service().now_micros().max(last + 1);
-    }
+    let last = caller.service().last_stamp(proof.subject().datasource()).await?;
+    public.changed_at = caller.service().now_micros().max(last + 1);
     store(caller, &proof, &bucket, Some(Box::new(public))).await
 }
 

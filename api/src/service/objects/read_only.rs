@@ -3,7 +3,6 @@
 //! The bucket's own group enforces that. Its workspace has a copy of the rule, so that a list of
 //! workspaces asks no datasource.
 
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Actor, PutWorkspace, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, answer, command, query,
@@ -40,7 +39,7 @@ pub(in crate::service) async fn mark(
     context: &RequestContext,
 ) -> Result<(), Failure> {
     let [root] = bucket.roots.as_slice() else { return Ok(()) };
-    if bucket.is_versioned || !is_bucket(bucket) || service.metadata().level() < Level::FOUR {
+    if bucket.is_versioned || !is_bucket(bucket) {
         return Ok(());
     }
     let asked = query::What::RootRules(root.entry.clone());

@@ -1,6 +1,5 @@
 //! Reads and changes the rules of a bucket: its versioning, expiry and object lock.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     RootRules, SetRootRules, answer, key_command, query, set_root_rules,
 };
@@ -14,7 +13,7 @@ use crate::service::files::tree::absent_or_fault;
 /// Returns the rules of a workspace, which are empty unless it was created as a bucket.
 pub(crate) async fn get(caller: &Caller, bucket: &str) -> Result<RootRules, Failure> {
     let workspace = buckets::find(caller, bucket)?;
-    if !buckets::is_bucket(&workspace) || caller.service().metadata().level() < Level::THREE {
+    if !buckets::is_bucket(&workspace) {
         return Ok(RootRules::default());
     }
     let mut proof = caller.at::<ReadTree>(&bucket.parse()?)?.browsing();

@@ -4,7 +4,6 @@
 //! truth, and delete its local files.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::implicit::NamedFolders;
 use skep_metadata::state::rights::{bits, scoped_ids};
 use skep_metadata::wire::meta::v1::{EntryPath, LocateAnswer, LocateManyQuery, answer, query};
@@ -30,10 +29,6 @@ pub(super) async fn permitted(
     }
     if kept.is_empty() {
         let why = format!("the key's scopes cover nothing with the prefix {prefix:?}");
-        return Err(Failure::new(ErrorCode::Forbidden, why));
-    }
-    if caller.view().level()? < Level::FOUR && kept.iter().any(|root| !root.ways.is_empty()) {
-        let why = "a key for a folder can list it once the cluster's upgrade is finished";
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
     Ok(kept)

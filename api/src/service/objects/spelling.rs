@@ -3,35 +3,29 @@
 //! Invariant: an entry that is taken from a bucket under its own name keeps the bytes of that name.
 //! Composed, it could replace the entry with the other spelling, or be replaced by it.
 
-use skep_metadata::level::Level;
 use skep_metadata::state::name::{composed, is_composed};
-use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{EntryPath, WorkspaceRecord};
+use skep_metadata::wire::meta::v1::WorkspaceRecord;
 
 use super::buckets::is_bucket;
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::Failure;
-use crate::service::Service;
 use crate::service::files::tree::StatRequest;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 
 /// Returns true if S3 takes the keys of a workspace byte for byte.
-pub(crate) fn has_exact_keys(
-    view: &SystemView,
-    workspace: &WorkspaceRecord,
-) -> Result<bool, Failure> {
-    Ok(is_bucket(workspace) && view.level()? >= Level::THREE)
+pub(crate) fn has_exact_keys(workspace: &WorkspaceRecord) -> bool {
+    is_bucket(workspace)
 }
 
 /// Returns the target of a move or copy, for a source that is named as it was listed.
-pub(crate) fn target(view: &SystemView, from: &Place, to: UserPath) -> Result<UserPath, Failure> {
-    if from.name() != to.last() || !has_exact_keys(view, from.workspace())? {
-        return Ok(to);
+pub(crate) fn target(from: &Place, to: UserPath) -> UserPath {
+    if from.name() != to.last() || !has_exact_keys(from.workspace()) {
+        return to;
     }
     let folders = to.below().len();
-    Ok(to.exact_after(folders))
+    to.exact_after(folders)
 }
 
 /// Like [`target`], for a client that may decompose every name that it sends, as macOS does.
@@ -41,7 +35,7 @@ pub(crate) async fn checked_target(
     to: UserPath,
 ) -> Result<UserPath, Failure> {
     let Some(name) = from.last().filter(|name| !is_composed(name)) else { return Ok(to) };
-    let to = target(caller.view(), &caller.place(from.clone())?, to)?;
+    let to = target(&caller.place(from.clone())?, to);
     if to.exact_count() == 0 {
         return Ok(to);
     }
@@ -54,9 +48,4 @@ pub(crate) async fn checked_target(
         }
         Some(_) | None => Ok(to),
     }
-}
-
-/// Marks a path of names that were read from the tree, if the cluster's level allows it.
-pub(crate) fn as_stored(service: &Service, path: EntryPath) -> EntryPath {
-    if service.metadata().level() >= Level::THREE { path.exact() } else { path }
 }

@@ -3,7 +3,6 @@
 //! Invariant: nothing goes unless the bucket has no key or version at all. It is an ordinary
 //! permanent deletion, so it obeys rights and locks, and the history keeps what it takes.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::batch_step::What;
 use skep_metadata::wire::meta::v1::{
     BatchStep, DeleteEntry, EntryPath, HoldsStill, KeysQuery, ListQuery, Precondition, TreeBatch,
@@ -57,7 +56,7 @@ async fn has_keys(caller: &Caller, root: &Place) -> Result<bool, Failure> {
     let first = query::What::Keys(KeysQuery {
         root: Some(root.entry()),
         limit: 1,
-        with_versions: caller.view().level()? >= Level::THREE,
+        with_versions: true,
         ..KeysQuery::default()
     });
     let found = caller.service().query_as_cluster(root.datasource(), first).await?.what;

@@ -1,6 +1,5 @@
 //! Finds single versions and markers in a versioned bucket.
 
-use skep_metadata::level::Level;
 use skep_metadata::state::object_id;
 use skep_metadata::wire::meta::v1::{ObjectAnswer, ObjectQuery, ObjectVersion, answer, query};
 use skep_placement::ids::VersionId;
@@ -23,9 +22,7 @@ pub(crate) async fn find(
     version: Option<VersionId>,
 ) -> Result<Option<ObjectAnswer>, Failure> {
     let mut proof = caller.at::<ReadTree>(&object.path)?;
-    if caller.service().metadata().level() < Level::THREE
-        || !buckets::is_bucket(proof.subject().workspace())
-    {
+    if !buckets::is_bucket(proof.subject().workspace()) {
         return Ok(None);
     }
     let asked = query::What::Object(ObjectQuery {

@@ -7,7 +7,6 @@
 use std::pin::pin;
 
 use skep_admission::out_of_line;
-use skep_metadata::level::Level;
 use skep_metadata::state::rights::Identity;
 use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{
@@ -122,10 +121,10 @@ impl Service {
             ..CreateFolder::default()
         };
         // The user has no rights on the folder that contains all home folders.
-        let unrestricted = |view: &SystemView, command: &mut Command| {
+        let unrestricted = |_: &SystemView, command: &mut Command| {
             command.reach = None;
             // Without the folder, the user could not even look at a frozen workspace.
-            command.even_if_frozen = view.level()? >= Level::TWO;
+            command.even_if_frozen = true;
             Ok(())
         };
         let what = tree_command::What::CreateFolder(command);

@@ -142,7 +142,6 @@ impl Place {
     /// Resolves a path that starts with a workspace slug. A missing workspace produces exactly the
     /// same error as a hidden one, so that workspace names cannot be probed.
     pub(crate) fn find(view: &SystemView, who: &SignedIn, path: UserPath) -> Result<Self, Failure> {
-        let path = path.for_level(view)?;
         let by_slug = |slug: &str| match view.shared_workspace_by_slug(slug) {
             Ok(None) => view.shared_workspace_by_slug(&composed(slug)),
             exact => exact,

@@ -4,9 +4,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use skep_metadata::level::Level;
-use skep_metadata::state::name::{composed, is_composed};
-use skep_metadata::system_view::SystemView;
+use skep_metadata::state::name::is_composed;
 
 use super::name::{check_name, name_of};
 use crate::error_code::{ErrorCode, Failure};
@@ -91,20 +89,6 @@ impl UserPath {
     /// Returns true if the state machine treats these names alike at every level.
     pub(crate) fn is_plain(&self) -> bool {
         self.names.iter().all(|name| name.len() <= limits::NAME_BYTES && check_name(name).is_ok())
-    }
-
-    /// Applies the rule for new names during an upgrade, while the state machine does not.
-    pub(crate) fn for_level(self, view: &SystemView) -> Result<Self, Failure> {
-        if view.level()? >= Level::TWO || self.is_plain() {
-            return Ok(self);
-        }
-        let path = Self::new(self.names.iter().map(|it| composed(it).into_owned()).collect());
-        path.names.iter().try_for_each(|name| check_name(name))?;
-        if !path.is_plain() {
-            let why = "a name has at most 255 bytes until the cluster's upgrade is finished";
-            return Err(Failure::new(ErrorCode::NameInvalid, why));
-        }
-        Ok(path)
     }
 
     /// Returns the workspace slug, or `None` for the empty path.

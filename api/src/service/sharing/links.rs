@@ -1,6 +1,5 @@
 //! Creates and changes public links, within the cluster's sharing rules.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{LinkRecord, SharingRules, WorkspaceRecord, WorkspaceScope};
 use skep_placement::ids::RecordId;
 
@@ -114,9 +113,8 @@ pub(crate) async fn put(
     link.rights = request.rights;
     link.downloads_max = request.downloads_max.unwrap_or(link.downloads_max);
     link.template = request.template;
-    let shows_documents =
+    link.shows_documents =
         request.shows_documents.unwrap_or_else(|| was.is_none() || link.shows_documents);
-    link.shows_documents = shows_documents && caller.service().metadata().level() >= Level::THREE;
 
     let (rules, now) = (caller.view().sharing_rules()?, caller.facts().now_micros);
     let record = &mut share.record;

@@ -4,7 +4,6 @@
 //! Invariant: only the owner resumes, and gives no more than a new share could. The address, the
 //! members and all limits stay, and the earlier past of the entry is hidden.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{PutShare, WorkspaceRoot, answer, query, workspace_command};
 use skep_placement::ids::{DatasourceId, RecordId};
 
@@ -27,7 +26,7 @@ pub(crate) struct ResumableRoot {
 
 /// Returns the entries on which the caller could resume a share.
 pub(crate) async fn offers(caller: &Caller, share: &Share) -> Result<Vec<ResumableRoot>, Failure> {
-    if share.owner() != caller.user() || caller.service().metadata().level() < Level::FOUR {
+    if share.owner() != caller.user() {
         return Ok(Vec::new());
     }
     let ended = ended_roots(caller, share).await?;
@@ -74,9 +73,6 @@ pub(crate) async fn resume(
 fn check_allowed(caller: &Caller, share: &Share) -> Result<(), Failure> {
     if caller.user() != share.owner() {
         return Err(forbidden("only the owner of a share can resume it"));
-    }
-    if caller.service().metadata().level() < Level::FOUR {
-        return Err(conflict("finish the upgrade first; see `skep upgrade status`"));
     }
     let _may_create = authorize(caller, ShareOperation::Create(share.record.scope()))?;
     caller.as_if("PUT", if share.is_link() { "/a/share/link" } else { "/a/share/cell" })?;

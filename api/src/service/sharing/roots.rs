@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use skep_metadata::level::Level;
 use skep_metadata::state::rights::{self, Target, bits};
 use skep_metadata::wire::meta::v1::{
     Entry, LocateAnswer, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
@@ -147,7 +146,6 @@ pub(super) async fn new_paths(
     for root in &share.roots {
         if root.shared_at == 0
             && paths.len() < PATHS_MAX
-            && caller.service().metadata().level() >= Level::TWO
             && let Some(place) = in_parent(&caller.continued(), root).await?
         {
             paths.push(place.path().to_string());

@@ -7,7 +7,6 @@
 
 use std::fmt::Display;
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::TokenRecord;
 use skep_placement::ids::{RecordId, Stamp};
 
@@ -60,7 +59,7 @@ pub async fn set_up_key(
     let user = record_id(&by_login(caller.view(), &setup.login)?.id);
     let folder = setup.prefix.as_deref().map(KeyFolder::parse).transpose()?;
     let wanted = WantedKey { access_key, secret, user, folder, setup };
-    if let Some(why) = wanted.fault(caller.view().level()?) {
+    if let Some(why) = wanted.fault() {
         return Err(Failure::new(ErrorCode::BadRequest, why));
     }
     if let Some(token) = wanted.existing(&caller).await? {
@@ -87,7 +86,7 @@ struct WantedKey {
 
 impl WantedKey {
     /// Returns the reason why there can be no such key. The least lengths are those of MinIO.
-    fn fault(&self, level: Level) -> Option<&'static str> {
+    fn fault(&self) -> Option<&'static str> {
         let key = &self.access_key;
         let secret = self.secret.expose();
         let is_usable = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@+".contains(&byte);
@@ -101,13 +100,9 @@ impl WantedKey {
             Some("the secret begins or ends with a space")
         } else if self.setup.bucket.is_some() && !self.setup.token.scopes.is_empty() {
             Some("the key of a bucket has no other scope")
-        } else if self.setup.bucket.is_some() && level < Level::THREE {
-            Some("a key can be made for a bucket once the cluster's upgrade is finished")
         } else if self.setup.bucket.is_none() && (self.folder.is_some() || self.setup.is_read_only)
         {
             Some("a key for a prefix or for reading needs a bucket")
-        } else if self.folder.is_some() && level < Level::FOUR {
-            Some("a key can be made for a prefix once the cluster's upgrade is finished")
         } else {
             None
         }

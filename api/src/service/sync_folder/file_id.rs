@@ -5,8 +5,6 @@
 use std::fmt;
 use std::str::FromStr;
 
-use skep_metadata::level::Level;
-
 use super::SyncFolder;
 use crate::app::Caller;
 use crate::error_code::Failure;
@@ -38,16 +36,13 @@ impl FileId {
         self.0.iter().fold(0, |number, byte| (number << 8) | u64::from(*byte))
     }
 
-    /// Finds the entry. One that the caller may not read is not found, and below level 3 none is.
+    /// Finds the entry. One that the caller may not read is not found.
     pub(crate) async fn find(
         self,
         caller: &Caller,
         preference: Preference<'_>,
     ) -> Result<Place, Failure> {
-        let mut found = None;
-        if caller.service().metadata().level() >= Level::THREE {
-            found = Box::pin(place_of_prefix(caller, &self.0, preference)).await?;
-        }
+        let found = Box::pin(place_of_prefix(caller, &self.0, preference)).await?;
         found.ok_or_else(|| Failure::not_found(&format!("the file {self}")))
     }
 }

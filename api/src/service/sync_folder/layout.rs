@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::DESKTOP_WORKSPACES_MAX;
 use skep_metadata::state::name::composed;
 use skep_metadata::state::rights::{self, Action, Resource};
@@ -84,7 +83,7 @@ pub(crate) async fn switch(caller: &Caller, login: &str, top: SyncTop) -> Result
         layout = TopNames::extended(layout, &newcomers, &BTreeSet::new());
         mark_overlaps(caller.view(), &mut layout.workspaces)?;
     }
-    if is_chosen && caller.service().metadata().level() >= Level::FOUR {
+    if is_chosen {
         layout.sign_ins_from = caller.service().now_micros();
     }
     layout.changed_at = row.layout.map_or(0, |was| was.changed_at);

@@ -1,6 +1,5 @@
 //! Creates, names and replaces the roots of admin workspaces.
 
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::WORKSPACE_ROOTS_MAX;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -153,7 +152,6 @@ impl Service {
     ) -> Result<WorkspaceRoot, Failure> {
         let has_own_folder = wanted.folder.is_empty();
         let path: UserPath = if has_own_folder { &of.slug } else { &wanted.folder }.parse()?;
-        let path = path.for_level(&self.metadata().system_stale())?;
         let datasource = match path.names().first() {
             Some(name) => self.metadata().system_stale().part_of_space(datasource, name)?,
             None => datasource,
@@ -185,7 +183,7 @@ impl Service {
             entry,
             above,
             name,
-            inherits: self.metadata().level() >= Level::TWO,
+            inherits: true,
             ..WorkspaceRoot::default()
         })
     }

@@ -3,8 +3,6 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use serde_json::{Value, json};
-use skep_api::app::AppOptions;
-use skep_metadata::level::Level;
 use skep_placement::ids::GroupId;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -125,16 +123,6 @@ async fn only_an_administrator_changes_the_flag_and_only_on_purpose() {
     let audit = format!("{:?}", node.audit(GroupId::SYSTEM).await);
     assert!(audit.contains("its members are kept apart"), "{audit}");
     node.stop().await;
-
-    let old = Node::start_at_level(Level::THREE, AppOptions::default()).await;
-    let token = old.admin().await.token;
-    for (flag, status) in [(false, 200), (true, 409)] {
-        let group = json!({"IsGroup": true, "KeepApart": flag});
-        let answer = old.rest(&token, "PUT", "/a/user/north", &group).await;
-        assert_eq!(answer.status, status, "{}", answer.text());
-        assert_eq!(answer.text().contains("level"), flag, "{}", answer.text());
-    }
-    old.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

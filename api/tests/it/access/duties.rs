@@ -1,8 +1,6 @@
 //! Tests who has a duty, and how far it goes. `routes.txt` has the calls that stay closed.
 
 use serde_json::{Value, json};
-use skep_api::app::AppOptions;
-use skep_metadata::level::Level;
 
 use super::Office;
 use crate::harness::Node;
@@ -203,14 +201,9 @@ async fn an_auditor_gets_the_explanations_of_an_administrator() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn below_level_4_duties_are_refused_and_the_report_works() {
-    let node = Node::start_at_level(Level::THREE, AppOptions::default()).await;
+async fn the_report_of_shares_has_pages_with_the_newest_first() {
+    let node = Node::start().await;
     let admin = node.admin().await;
-    let path = format!("/a/role/{}", node.role(json!({"Label": "Desk", "Duties": []})).await);
-    let refused = node.rest(&admin.token, "PUT", &path, &json!({"Duties": ["help-desk"]})).await;
-    assert_eq!(refused.status, 409);
-    assert!(refused.text().contains("finish the upgrade"), "{}", refused.text());
-    assert_eq!(audit_status(&node, &admin).await, 200);
     node.dav("MKCOL", "/dav/common-files/d", &[], "").await;
     let older = node.create_link(&admin.token, "common-files/d", &["Preview"]).await;
     let newer = node.create_link(&admin.token, "common-files/d", &["Preview"]).await;

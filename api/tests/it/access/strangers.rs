@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use bytes::Bytes;
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;
-use skep_metadata::level::Level;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{
     self as meta, Command, WorkspaceRecord, WorkspaceScope, command, identity_command, job_command,
@@ -38,8 +37,8 @@ fn id(what: &str, stranger: u8) -> Bytes {
     Bytes::copy_from_slice(&digest.as_ref()[..16])
 }
 
-async fn office_at(level: Level) -> Office {
-    let node = Node::start_at_level(level, AppOptions::default()).await;
+async fn office() -> Office {
+    let node = Node::start_unspread(AppOptions::default()).await;
     let admin = node.admin().await;
     let ana = node.person("ana").await;
     let bob = node.person("bob").await;
@@ -142,55 +141,49 @@ async fn least_costs(office: &Office, name: &str) -> Vec<usize> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_times_the_strangers_cost_no_more_reads() {
-    // The older level has no indexes, and shows that the count would notice.
-    for level in [Level::THREE, Level::FOUR] {
-        let office = office_at(level).await;
-        for number in 0..4 {
-            add_stranger(&office.node, number).await;
-        }
-        let few = least_costs(&office, "few").await;
-        for number in 4..40 {
-            add_stranger(&office.node, number).await;
-        }
-        let many = least_costs(&office, "many").await;
-        println!("level {level}: {few:?} rows, and then {many:?}");
-        let grown = few.iter().zip(&many).filter(|(few, many)| 10 * **many > 13 * **few).count();
-        assert!(if level == Level::FOUR { grown == 0 } else { grown >= 9 }, "{grown} have grown");
-        office.node.stop().await;
+    let office = office().await;
+    for number in 0..4 {
+        add_stranger(&office.node, number).await;
     }
+    let few = least_costs(&office, "few").await;
+    for number in 4..40 {
+        add_stranger(&office.node, number).await;
+    }
+    let many = least_costs(&office, "many").await;
+    assert!(few.iter().all(|rows| *rows > 0), "no reads are counted: {few:?}");
+    let grown = few.iter().zip(&many).filter(|(few, many)| 10 * **many > 13 * **few).count();
+    assert_eq!(grown, 0, "{few:?} rows, and then {many:?}");
+    office.node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn people_and_shares_are_found_alike_with_and_without_indexes() {
-    for level in [Level::THREE, Level::FOUR] {
-        let Office { node, admin, ana, bob } = office_at(level).await;
-        node.user_group("/Bob").await;
-        for (operation, queries, users, total) in [
-            ("OR", json!([{"Login": "BOB"}]), "bob", 2),
-            ("OR", json!([{"Login": "ana"}, {"Uuid": bob.id}, {"FullPath": "/bob"}]), "ana bob", 2),
-            ("OR", json!([{"Login": "ana"}, {"Login": "ad*"}]), "admin ana", 2),
-            ("AND", json!([{"NodeType": "USER"}, {"Login": "bob"}]), "bob", 1),
-            ("AND", json!([{"Login": "bob", "not": true}]), "admin ana", 2),
-            ("OR", json!([{"Uuid": "ROOT_GROUP"}, {"Uuid": "x"}, {"Login": "b\0"}]), "", 0),
-        ] {
-            let search = json!({"Operation": operation, "Queries": queries});
-            let found = node.call_as(&ana, "POST", "/a/user", search).await;
-            assert_eq!(column(&found["Users"], "/Login").join(" "), users, "{queries}");
-            assert_eq!(found["Total"], total, "{queries}");
-        }
-        for number in 0..4 {
-            add_stranger(&node, number).await;
-        }
-        node.create_link(&ana.token, "common-files/d", &["Preview"]).await;
-        for (kind, labels, total) in [("ANY", "c3 c2", 5), ("CELLS", "c2 c1", 4), ("LINKS", "", 1)]
-        {
-            let page = json!({"Subject": "*", "ShareType": kind, "Offset": 1, "Limit": 2});
-            let page = node.call_as(&admin, "POST", "/a/share/resources", page).await;
-            assert_eq!(column(&page["Resources"], "/Cells/0/Label").join(" "), labels);
-            assert_eq!(page["Total"], total);
-        }
-        node.stop().await;
+async fn people_and_shares_are_found_through_the_indexes() {
+    let Office { node, admin, ana, bob } = office().await;
+    node.user_group("/Bob").await;
+    for (operation, queries, users, total) in [
+        ("OR", json!([{"Login": "BOB"}]), "bob", 2),
+        ("OR", json!([{"Login": "ana"}, {"Uuid": bob.id}, {"FullPath": "/bob"}]), "ana bob", 2),
+        ("OR", json!([{"Login": "ana"}, {"Login": "ad*"}]), "admin ana", 2),
+        ("AND", json!([{"NodeType": "USER"}, {"Login": "bob"}]), "bob", 1),
+        ("AND", json!([{"Login": "bob", "not": true}]), "admin ana", 2),
+        ("OR", json!([{"Uuid": "ROOT_GROUP"}, {"Uuid": "x"}, {"Login": "b\0"}]), "", 0),
+    ] {
+        let search = json!({"Operation": operation, "Queries": queries});
+        let found = node.call_as(&ana, "POST", "/a/user", search).await;
+        assert_eq!(column(&found["Users"], "/Login").join(" "), users, "{queries}");
+        assert_eq!(found["Total"], total, "{queries}");
     }
+    for number in 0..4 {
+        add_stranger(&node, number).await;
+    }
+    node.create_link(&ana.token, "common-files/d", &["Preview"]).await;
+    for (kind, labels, total) in [("ANY", "c3 c2", 5), ("CELLS", "c2 c1", 4), ("LINKS", "", 1)] {
+        let page = json!({"Subject": "*", "ShareType": kind, "Offset": 1, "Limit": 2});
+        let page = node.call_as(&admin, "POST", "/a/share/resources", page).await;
+        assert_eq!(column(&page["Resources"], "/Cells/0/Label").join(" "), labels);
+        assert_eq!(page["Total"], total);
+    }
+    node.stop().await;
 }
 
 /// Sends Ana's moves in `common-files` as a batch, of which the last overwrites.
@@ -213,7 +206,7 @@ fn occurrences(path: &Path, bytes: &[u8]) -> usize {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_batch_that_overwrites_a_file_logs_only_its_own_restrictions() {
-    let office = office_at(Level::NEWEST).await;
+    let office = office().await;
     office.create(&["common-files/e", "common-files/f"]).await;
     add_stranger(&office.node, 0).await;
     office.set(&office.bob.id, "deny", "common-files/d/a.txt").await;
@@ -229,7 +222,7 @@ async fn a_batch_that_overwrites_a_file_logs_only_its_own_restrictions() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_batch_keeps_the_restrictions_of_entries_that_the_gateway_did_not_see() {
-    let office = office_at(Level::NEWEST).await;
+    let office = office().await;
     let paths = ["common-files/hr/a.txt", "common-files/hr/b.txt/pay.txt", "common-files/c.txt"];
     office.create(&paths).await;
     for denied in &paths[..2] {

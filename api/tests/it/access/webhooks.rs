@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{PruneHistory, tree_command};
 use skep_placement::ids::GroupId;
 use skep_raft::workers::WorkerName;
@@ -236,11 +235,6 @@ async fn bad_hooks_are_refused_with_the_reason() {
         assert!(answer.status == 400 && answer.text().contains(reason), "{}", answer.text());
     }
     office.node.stop().await;
-
-    let old = Node::start_at_level(Level::THREE, AppOptions::default()).await;
-    let new = json!({"Url": receiver.url, "Folder": "common-files", "Login": "admin"});
-    assert_eq!(old.status_as(&old.admin().await, "POST", HOOKS, new).await, 409);
-    old.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -5,7 +5,6 @@ use std::sync::atomic::Ordering;
 use serde_json::json;
 use skep_api::app::AppOptions;
 use skep_api::limits;
-use skep_metadata::level::Level;
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::Command;
 use skep_placement::ids::GroupId;
@@ -64,17 +63,6 @@ async fn delete_a_folder(node: &Node, token: &str) {
 
 fn job_count(node: &Node) -> usize {
     node.metadata.system_stale().jobs(&JobFilter::default()).expect("the jobs are read").len()
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deletions_cannot_fill_the_queue_of_jobs_at_level_two() {
-    let node = Node::start_at_level(Level::TWO, AppOptions::default()).await;
-    let token = node.token().await;
-    for _ in 0..=limits::JOBS_PER_USER {
-        delete_a_folder(&node, &token).await;
-    }
-    assert_eq!(job_count(&node), limits::JOBS_PER_USER);
-    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -5,13 +5,11 @@ mod ownerless;
 use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
-use skep_api::app::AppOptions;
 use skep_api::auth::rights::Authorized;
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::request::context::RequestContext;
 use skep_api::service::history::restore::RestorePoint;
 use skep_api::service::history::restore::operator::{OperatorRestore, RestoreOutcome};
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     CreateJob, JobCommand, JobRecord, JobState, command, job_command,
 };
@@ -106,29 +104,26 @@ async fn a_disabled_account_is_restored_despite_its_own_lock() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_the_operator_follows_a_home_at_every_level() {
-    for level in [Level::ONE, Level::TWO, Level::THREE] {
-        let office = Office::on(Node::start_at_level(level, AppOptions::default()).await).await;
-        let worker = office.node.start_worker();
-        let point = office.last_day().await;
-        let admin = office.node.admin().await;
-        assert_eq!(office.bequeath("ana", &admin.login).await, 200);
-        let at = skep_api::service::paths::instant::show(point.at);
-        let home_of = office.ana.id.parse::<RecordId>().unwrap().0;
-        let wanted = json!({"node": INHERITED, "at": at, "home_of": home_of}).to_string();
-        let body = json!({"JsonParameters": wanted});
-        let sent =
-            office.node.rest(&admin.token, "PUT", "/a/jobs/user/restore-instant", &body).await;
-        if let Some(job) = sent.json()["JobUuid"].as_str() {
-            let job = skep_api::service::jobs::parse_job_name(job).unwrap();
-            assert!(wait(&office.node, job).await.is_err());
-        }
-        assert!(!office.has_plan(&admin, INHERITED_PLAN).await);
-        restore(&office.node, INHERITED, &admin.login, point).await.unwrap();
-        assert!(office.has_plan(&admin, INHERITED_PLAN).await);
-        worker.stop().await;
-        office.close().await;
+async fn only_the_operator_follows_a_home() {
+    let office = Office::unspread().await;
+    let worker = office.node.start_worker();
+    let point = office.last_day().await;
+    let admin = office.node.admin().await;
+    assert_eq!(office.bequeath("ana", &admin.login).await, 200);
+    let at = skep_api::service::paths::instant::show(point.at);
+    let home_of = office.ana.id.parse::<RecordId>().unwrap().0;
+    let wanted = json!({"node": INHERITED, "at": at, "home_of": home_of}).to_string();
+    let body = json!({"JsonParameters": wanted});
+    let sent = office.node.rest(&admin.token, "PUT", "/a/jobs/user/restore-instant", &body).await;
+    if let Some(job) = sent.json()["JobUuid"].as_str() {
+        let job = skep_api::service::jobs::parse_job_name(job).unwrap();
+        assert!(wait(&office.node, job).await.is_err());
     }
+    assert!(!office.has_plan(&admin, INHERITED_PLAN).await);
+    restore(&office.node, INHERITED, &admin.login, point).await.unwrap();
+    assert!(office.has_plan(&admin, INHERITED_PLAN).await);
+    worker.stop().await;
+    office.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

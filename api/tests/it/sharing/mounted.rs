@@ -1,8 +1,6 @@
 //! A mounted link gets an empty file first, and then its content.
 
 use serde_json::json;
-use skep_api::app::AppOptions;
-use skep_metadata::level::Level;
 
 use super::visitors::cookie;
 use super::{Office, PLANS};
@@ -98,15 +96,5 @@ async fn an_empty_file_stays_once_it_is_old_or_the_owner_has_taken_it() {
     drive.office.node.skip_seconds(90).await;
     drive.put(WINDOWS, "old", "new").await;
     assert_eq!(drive.texts("old").await, ["", "new"]);
-    drive.office.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn during_an_upgrade_both_files_are_kept() {
-    let node = Node::start_at_level(Level::TWO, AppOptions::default()).await;
-    let drive = MountedLink::on(node, &["Upload"]).await;
-    drive.put(WINDOWS, "t", "").await;
-    drive.put(WINDOWS, "t", "text").await;
-    assert_eq!(drive.texts("t").await, ["", "text"]);
     drive.office.close().await;
 }

@@ -4,12 +4,9 @@ use std::io::Cursor;
 
 use image::{ImageFormat, RgbImage};
 use serde_json::{Value, json};
-use skep_api::app::AppOptions;
-use skep_metadata::level::Level;
 
 use super::visitors::cookie;
 use super::{Office, PLANS};
-use crate::harness::Node;
 use crate::shares::TestShare;
 
 /// A request of each form, for kinds that browsers cannot show.
@@ -40,18 +37,6 @@ impl Office {
 
 fn view_only(link: &TestShare, shows: Option<bool>) -> Value {
     json!({"ShareLink": {"Uuid": link.uuid, "Permissions": ["Preview"], "ShowsDocuments": shows}})
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_view_link_of_an_earlier_level_hands_out_no_documents() {
-    let node = Node::start_at_level(Level::TWO, AppOptions::default()).await;
-    let office = Office::on(node).await.with_documents().await;
-    let link = office.link(PLANS, json!({"Permissions": ["Preview"]})).await;
-    office.expect_reads(&link, 403).await;
-    let text = office.stranger("GET", &link, "/view/plan.txt?as=text").await;
-    assert_eq!(text.json()["Text"], "the plan");
-    office.expect_reads(&office.link(PLANS, json!({})).await, 200).await;
-    office.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

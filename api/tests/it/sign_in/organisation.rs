@@ -1,8 +1,6 @@
 //! Tests the organisation's links, colour and default language, and the languages of mails.
 
 use serde_json::{Value, json};
-use skep_api::app::AppOptions;
-use skep_metadata::level::Level;
 
 use super::mail::forgot;
 use super::smtp::SmtpServer;
@@ -58,16 +56,6 @@ async fn the_face_is_checked_kept_and_shown_as_text() {
             }
         }
     }
-    node.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn below_level_four_only_the_name_and_logo_change() {
-    let node = Node::start_at_level(Level::THREE, AppOptions::default()).await;
-    let admin = node.admin().await;
-    let answer = node.call_as(&admin, "PUT", PATH, json!({"Name": "Harbour", "Links": []})).await;
-    assert_eq!(answer, json!({"Name": "Harbour", "Logo": ""}));
-    assert!(node.rest(&admin.token, "PUT", PATH, &face()).await.text().contains("level 4"));
     node.stop().await;
 }
 

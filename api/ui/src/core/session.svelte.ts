@@ -15,7 +15,7 @@ export interface Workspace {
   /** True for a cell that the person owns. */
   isMine: boolean;
   isPersonal: boolean;
-  /** The rights of all colleagues: `r`, `rw` or empty. A node of an older release sends none. */
+  /** The rights of all colleagues: `r`, `rw` or empty. */
   defaultRights?: string;
   canEdit: boolean;
   skipRecycle: boolean;

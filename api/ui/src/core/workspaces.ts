@@ -20,9 +20,8 @@ export async function refreshWorkspaces() {
   });
   session.office = start.Office;
   session.duties = start.Duties ?? [];
-  // A node of an older release sends no organisation.
-  session.organisation.name = start.Organisation?.Name ?? '';
-  session.organisation.logo = start.Organisation?.Logo ?? '';
+  session.organisation.name = start.Organisation.Name ?? '';
+  session.organisation.logo = start.Organisation.Logo ?? '';
   const workspaces = start.Workspaces.map((sent) => ({
     id: sent.Uuid,
     slug: sent.Slug,
@@ -41,7 +40,7 @@ export async function refreshWorkspaces() {
   session.workspaces = workspaces.map((fresh) => known.get(JSON.stringify(fresh)) ?? fresh);
 }
 
-/** Applies the links, the colour and the languages. A node of an older release sends none. */
+/** Applies the links, the colour and the languages. */
 function showFace(start: Schema<'skepStart'>, { isFirst }: { isFirst: boolean }) {
   session.links = start.Organisation.Links ?? [];
   session.organisation.language = start.Organisation.Language ?? '';

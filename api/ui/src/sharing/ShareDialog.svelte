@@ -140,10 +140,7 @@
     return {
       Room: { Uuid: latest.Uuid, ...fields, RootNodes, ACLs: mergedMembers(latest) },
       Chat,
-      // A node of an older release knows no managers.
-      Managers:
-        latest.Managers &&
-        mergedList({ shown: cell!.Managers ?? [], edited: Managers, latest: latest.Managers }),
+      Managers: mergedList({ shown: cell!.Managers, edited: Managers, latest: latest.Managers }),
     };
   }
 </script>

@@ -13,7 +13,7 @@ export interface Access {
   workspaces: Workspace[];
   shares: (Cell | Link)[];
   isInPublicBucket: boolean;
-  /** False after a failure, above a limit, or if a node of an older release has answered. */
+  /** False after a failure or above a limit. */
   isComplete: boolean;
 }
 
@@ -38,7 +38,7 @@ export async function accessTo(
     isInPublicBucket: pages.some((page) => page.buckets.some(({ Ended }) => !Ended)),
     isComplete:
       pages.length === items.length &&
-      pages.every((page) => page.workspaceIds && page.total <= SHARES_MAX),
+      pages.every((page) => page.total <= SHARES_MAX),
   };
 }
 

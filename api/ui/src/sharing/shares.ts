@@ -54,7 +54,7 @@ export const membersOf = (cell: Cell): Member[] =>
     Login: (row.User as { Login: string } | undefined)?.Login,
     Kind: row.External ? 'external' : row.IsUserRole ? 'person' : row.Group ? 'group' : 'team',
     canEdit: row.Actions.some(({ Name }) => Name === 'write'),
-    isManager: cell.Managers?.includes(row.RoleId),
+    isManager: cell.Managers.includes(row.RoleId),
   }));
 
 export const grantOf = ({ Uuid, canEdit }: Member) => ({

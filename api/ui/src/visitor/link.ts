@@ -15,7 +15,7 @@ interface SharedFile {
   namesakes: string[];
   mayDownload: boolean;
   isLimited: boolean;
-  /** The CSS variables of the organisation's colour. A node of an older release sends none. */
+  /** The CSS variables of the organisation's colour. */
   shades?: Record<string, string>;
 }
 

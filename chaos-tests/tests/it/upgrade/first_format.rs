@@ -24,7 +24,7 @@ async fn a_cluster_of_the_first_format_is_converted_whole() {
     prepare(&cluster, "new", 3);
     skep(&cluster, 0, "restore-cluster new/backup --yes").unwrap();
     start_all(&mut cluster).await;
-    assert_eq!(json(&cluster, 0, "upgrade finish").await["level"], newest_level());
+    assert_eq!(json(&cluster, 0, "upgrade status").await["level"], newest_level());
     assert_same_answers(&cluster, 1).await;
 
     let alice = cluster.client(2).signed_in_as("alice", "a-password-for-tests");

@@ -58,6 +58,12 @@ impl Release {
         named
     }
 
+    /// Returns true if the binary under test serves at this release's level, as it must at the
+    /// newest two.
+    pub(super) fn is_served(&self) -> bool {
+        self.level + 1 >= newest_level()
+    }
+
     pub(super) fn fixture(&self, name: &str) -> PathBuf {
         workspace().join("chaos-tests/fixtures").join(&self.name).join(name)
     }

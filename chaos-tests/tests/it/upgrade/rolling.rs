@@ -1,4 +1,4 @@
-//! Upgrades three nodes of each real release under load, goes back, and upgrades them for good.
+//! Upgrades three nodes of the previous release under load, goes back, and upgrades them for good.
 //! The old and the new binary lead each other and send each other snapshots. No request may fail.
 
 use std::fs;
@@ -17,7 +17,7 @@ use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 
 use super::locked_versions::LockedVersions;
-use super::release::{Release, format_at, newest_level};
+use super::release::{Release, newest_level};
 use super::{LIMIT, assert_intact, command, edit, json, output, refused, skep, succeeds};
 use crate::backup::settled;
 use crate::failpoints::{SHORT_LOG, outgrow_short_log};
@@ -32,9 +32,8 @@ async fn three_nodes_are_upgraded_and_go_back_under_load() {
     if is_short_run(test) {
         return;
     }
-    for release in Release::to_run(test) {
-        println!("from {}", release.name);
-        upgrade_under_load(&release, Contents::Plain).await;
+    for release in Release::to_run(test).iter().filter(|it| it.is_served()) {
+        upgrade_under_load(release, Contents::Plain).await;
     }
 }
 
@@ -44,14 +43,13 @@ async fn an_encrypted_cluster_keeps_its_locked_versions_through_the_upgrade() {
     if is_short_run(test) {
         return;
     }
-    // Earlier levels have neither encryption nor object lock.
-    for release in Release::to_run(test).iter().filter(|release| release.level >= 3) {
+    for release in Release::to_run(test).iter().filter(|it| it.is_served()) {
         upgrade_under_load(release, Contents::EncryptedAndLocked).await;
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Contents {
+pub(super) enum Contents {
     Plain,
     EncryptedAndLocked,
 }
@@ -65,9 +63,6 @@ async fn upgrade_under_load(release: &Release, contents: Contents) {
         Contents::EncryptedAndLocked => Some(LockedVersions::create(&cluster, &old).await),
     };
     settled(&cluster, 3, |status| status["settled"] == true).await;
-    if release.level == 1 {
-        refused(&cluster, 0, "upgrade hold", "runs an older release").await;
-    }
     let load = Load::start(&cluster);
 
     replace(&mut cluster, &load, 0, &new, SNAPSHOT_COMMANDS * 3).await;
@@ -99,10 +94,7 @@ async fn upgrade_under_load(release: &Release, contents: Contents) {
     }
 
     cluster.stop(2);
-    let too_new = match release.level {
-        1 => format!("has format {}", format_at(newest_level())),
-        _ => format!("is at level {}", newest_level()),
-    };
+    let too_new = format!("is at level {}", newest_level());
     let refusal = output(&mut command(&old, &cluster, 2, "node")).unwrap_err();
     assert!(refusal.contains(&too_new), "{refusal}");
     let joiner = cluster.configure(false);
@@ -119,9 +111,9 @@ async fn the_level_rises_by_itself_after_five_minutes() {
     if is_short_run(test) {
         return;
     }
+    let Some(release) = Release::to_run(test).into_iter().find(Release::is_served) else { return };
     let mut cluster = ManualCluster::new(1).await;
-    let old = Release::to_run(test).last().unwrap().binary();
-    form(&mut cluster, &old, 1, Contents::Plain).await;
+    form(&mut cluster, &release.binary(), 1, Contents::Plain).await;
     cluster.kill(0);
     let (started, probation) = (Instant::now(), Duration::from_secs(300));
     cluster.start(0).await;
@@ -163,7 +155,12 @@ async fn sync(cluster: &ManualCluster, folder: &Path, stage: usize) {
     run(python.env("NODES", cluster.client(0).base()).env("PASSWORD", PASSWORD)).await;
 }
 
-async fn form(cluster: &mut ManualCluster, binary: &Path, nodes: usize, contents: Contents) {
+pub(super) async fn form(
+    cluster: &mut ManualCluster,
+    binary: &Path,
+    nodes: usize,
+    contents: Contents,
+) {
     for index in 0..nodes {
         cluster.configure(false);
         let raft = format!("[raft]\nsnapshot_commands = {SNAPSHOT_COMMANDS}\n{SHORT_LOG}");

@@ -1,6 +1,7 @@
 //! Opens the cluster and the backups that each release wrote. `fixtures/record.sh` describes them.
 
 use std::fs;
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +10,7 @@ use serde_json::{Value, json};
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::skep_binary;
-use skep_chaos_tests::skipped::{is_long_run, is_short_run};
+use skep_chaos_tests::skipped::is_short_run;
 
 use super::answers::assert_same_answers;
 use super::release::{Release, format_at, newest_level};
@@ -22,17 +23,19 @@ async fn the_cluster_of_each_release_opens_whole_and_is_upgraded() {
         println!("the cluster of {}", release.name);
         let mut cluster = unpack(&release).await;
         start_all(&mut cluster).await;
-        let held = json(&cluster, 0, "upgrade hold").await;
-        assert!(held["level"] == release.level && held["held"] == true, "{held}");
+        let level = first_level(&release);
+        assert_eq!(json(&cluster, 0, "upgrade status").await["level"], level);
+        if release.is_served() {
+            assert_eq!(json(&cluster, 0, "upgrade hold").await["held"], true);
+        }
         assert_same_answers(&cluster, 2).await;
         assert_intact(&cluster).await;
         for index in 0..3 {
             assert_eq!(cluster.client(index).counter("skep_chunks_repaired_total").await, Ok(0));
             succeeds(&cluster, index, "debug check").await;
         }
-        assert_eq!(folder_formats(&cluster), [format_at(release.level); 3], "it can go back");
-        // These checks hardly depend on the release, so one is enough for the quick run.
-        let has_faults = release.level == 1 || (is_long_run() && release.level < newest_level());
+        assert_eq!(folder_formats(&cluster), [format_at(level); 3]);
+        let has_faults = level < newest_level();
         if has_faults {
             disturb_the_upgrade(&mut cluster, &release).await;
         }
@@ -98,7 +101,7 @@ async fn the_backup_of_each_release_is_restored_whole() {
         skep(&cluster, 0, "restore-cluster backup --yes").unwrap();
         start_all(&mut cluster).await;
         assert_same_answers(&cluster, 1).await;
-        assert_eq!(folder_formats(&cluster), [format_at(release.level); 3]);
+        assert_eq!(folder_formats(&cluster), [format_at(first_level(&release)); 3]);
         assert_eq!(json(&cluster, 0, "upgrade finish").await["level"], newest_level());
         succeeds(&cluster, 0, "debug check").await;
     }
@@ -119,7 +122,7 @@ async fn the_off_site_backup_of_each_release_is_restored_whole() {
         succeeds(&cluster, 0, "backup fill off-site").await;
         assert_same_answers(&cluster, 0).await;
         refused(&cluster, 0, "node ok-to-stop --wait 600", "without this check").await;
-        assert_eq!(json(&cluster, 0, "upgrade status").await["level"], release.level);
+        assert_eq!(json(&cluster, 0, "upgrade status").await["level"], first_level(release));
         assert_eq!(json(&cluster, 0, "upgrade finish").await["level"], newest_level());
         succeeds(&cluster, 0, "debug check").await;
         assert_eq!(json(&cluster, 0, "backup run off-site").await["copied_chunks"], 0);
@@ -162,6 +165,11 @@ async fn the_off_site_backup_of_each_release_is_continued_pruned_and_restored() 
     }
 }
 
+/// Returns the level at which a cluster of a release first serves again.
+fn first_level(release: &Release) -> u64 {
+    if release.is_served() { release.level } else { newest_level() }
+}
+
 /// Extracts the named members of a release's archive, or else all.
 fn extract(release: &Release, cluster: &ManualCluster, members: &[&str]) {
     let mut tar = Command::new("tar");
@@ -170,7 +178,7 @@ fn extract(release: &Release, cluster: &ManualCluster, members: &[&str]) {
 }
 
 /// Unpacks the archive, and tells its nodes their new folders and each other's new ports.
-async fn unpack(release: &Release) -> ManualCluster {
+pub(super) async fn unpack(release: &Release) -> ManualCluster {
     let mut cluster = ManualCluster::new(4).await;
     let mut peers = Vec::new();
     for node in 1..=3 {
@@ -208,16 +216,21 @@ fn record_inode(identity: &Path) {
     });
 }
 
-pub(super) async fn start_all(cluster: &mut ManualCluster) {
-    for index in 0..3 {
+/// Starts nodes, and does not wait for them.
+pub(super) fn spawn(cluster: &mut ManualCluster, indexes: Range<usize>) {
+    for index in indexes {
         cluster.spawn(index, command(&skep_binary(), cluster, index, "node"));
     }
+}
+
+pub(super) async fn start_all(cluster: &mut ManualCluster) {
+    spawn(cluster, 0..3);
     for index in 0..3 {
         cluster.wait_ready(index).await;
     }
 }
 
-fn folder_formats(cluster: &ManualCluster) -> [u64; 3] {
+pub(super) fn folder_formats(cluster: &ManualCluster) -> [u64; 3] {
     [1, 2, 3].map(|node| format_of(cluster, &format!("n{node}/node/skep-node.json")))
 }
 

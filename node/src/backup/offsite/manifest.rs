@@ -112,10 +112,9 @@ impl BackupNumber {
         Ok(ids(target).await?.last().map_or(Self(0), |id| Self::of(id)))
     }
 
-    /// Returns the number for the next backup of a cluster at this level. Below level 3 it does not
-    /// rise, because an older release may still write a later backup, which has no number.
-    pub(crate) fn next_at(self, level: Level) -> Self {
-        if level >= Level::THREE { Self(self.0.saturating_add(1)) } else { self }
+    /// Returns the number for the next backup.
+    pub(crate) fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
     }
 
     fn of(id: &str) -> Self {

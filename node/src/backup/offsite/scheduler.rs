@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use skep_api::ports::outside::OutsideServer;
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::{BACKUP_LEASE_SECONDS, BACKUP_TEXT_BYTES_MAX};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{BackupSchedule, EndBackup, backup_command};
@@ -99,7 +98,7 @@ impl BackupScheduler {
 
     /// Ends the lease of a run that has made no backup.
     async fn record_end(&self, target: String, error: String) {
-        let ended_at = status::ended_at(&self.actions.metadata);
+        let ended_at = status::now(&self.actions.metadata);
         let end = EndBackup { target, made_at: 0, error, ended_at };
         if let Err(error) = self.actions.propose(backup_command::What::End(end).into()).await {
             tracing::info!(%error, "cannot record the end of the backup");
@@ -115,8 +114,7 @@ impl BackupScheduler {
         let lease = record.running.get(&schedule.target);
         let is_idle =
             lease.is_none_or(|it| status::is_beyond(it.held_until, BACKUP_LEASE_SECONDS, now));
-        // Below level 3, a run would not correct the time, and so would repeat without a pause.
-        let is_misdated = metadata.level() >= Level::THREE && status::is_misdated(&schedule, now);
+        let is_misdated = status::is_misdated(&schedule, now);
         (is_idle && (schedule.due_at <= now || is_misdated)).then_some(schedule)
     }
 

@@ -6,7 +6,6 @@ use metrics::{Unit, describe_gauge, gauge};
 use skep_api::ports::{
     BackupScheduleStatus, BackupStatus, ClusterStatus, RunningBackupStatus, Warning,
 };
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::{BACKUP_FIRST_WAIT_SECONDS_MAX, BACKUP_LEASE_SECONDS};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{BackupRecord, BackupSchedule};
@@ -35,13 +34,8 @@ pub(super) fn export(record: &BackupRecord) {
 }
 
 /// Returns the cluster's time in microseconds.
-pub(super) fn now(metadata: &Metadata) -> u64 {
+pub(crate) fn now(metadata: &Metadata) -> u64 {
     metadata.cluster_time().unwrap_or_else(|| System.now_micros())
-}
-
-/// Returns the time to report with the end of a run, or 0 if the cluster's level lacks that field.
-pub(crate) fn ended_at(metadata: &Metadata) -> u64 {
-    if metadata.level() >= Level::THREE { now(metadata) } else { 0 }
 }
 
 /// Returns true if a time is clearly more than `wait_seconds` away.

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use futures_util::{FutureExt, StreamExt};
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::DeviceId;
 use skep_raft::workers::{WorkerHandle, WorkerName};
@@ -76,7 +75,6 @@ async fn the_index_check_repeats_only_the_pages_that_it_has_passed() {
     let devices = BTreeSet::from([rig.set[3]]);
     let calls = GroupCalls::new(&group, DATASOURCE);
     let mut walk = RecordWalk::default();
-    walk.level = Some(Level::FOUR);
     walk.request(&devices);
     walk.step(calls, &*rig.devices).await.unwrap();
     lost("behind", 50);

@@ -103,7 +103,7 @@ impl BackupRunArguments {
             let mut metadata = catalog.scratch.begin_backup(node_key(config)?)?;
             let highest = BackupNumber::highest(&target).await?;
             download_with_retries(config, &mut metadata).await?;
-            let number = highest.next_at(metadata.level());
+            let number = highest.next();
             let mut run = BackupRun::new(&catalog, number, &metadata, meter);
             run.bytes_per_second = self.limit;
             let summary = run.copy(calls, &lock).await?;

@@ -48,7 +48,7 @@ pub(super) async fn fetch(admin: &Admin) -> Result<BackupStatus, CliError> {
     Ok(within(&status::parse(&status::status(admin).await?)?))
 }
 
-/// Returns the backups in the status of a cluster. A node of release 0.1.0 reports none.
+/// Returns the backups in the status of a cluster.
 pub(in crate::cli) fn within(cluster: &Value) -> BackupStatus {
     serde_json::from_value(cluster["backup"].clone()).unwrap_or_default()
 }

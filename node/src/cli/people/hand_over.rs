@@ -41,7 +41,7 @@ pub(super) fn run(
         preview?
     } else {
         // The answer may be lost, and that of a repeat lacks the shares that have passed already.
-        // An older node has no preview, and the call itself gives any refusal again.
+        // If the preview fails, the call itself gives the refusal again.
         let foreseen = preview.unwrap_or_default();
         for share in items(&foreseen["Ended"]) {
             output::note(&format!("expected to stop working: {}", with_reason(share)));

@@ -15,6 +15,7 @@ pub(crate) use self::losses::{lost_kept_version, lost_version};
 use super::read;
 use super::recovered::put;
 use crate::keys::{ClusterKey, DeviceKey, GroupKey, JoinTokenKey, NodeKey, StateKey};
+use crate::level::{HOLD, Level};
 use crate::store::{Changes, Direction, ReadState, StateError};
 use crate::wire::meta::v1::{
     DeviceRecord, DeviceState, GroupMember, GroupRecord, MemberRole, NodeRecord, NodeState,
@@ -83,6 +84,10 @@ pub fn system(state: &dyn ReadState, restored: &RestoredCluster) -> Result<Chang
     // The operator gave up other shards than those that this restore leaves without a datasource.
     if let Some(record) = &mut cluster.backup {
         record.unknown_freed_below = 0;
+    }
+    // A held cluster of such a level would never serve.
+    if Level::of(state)?.check_served().is_err() {
+        cluster.workers.remove(HOLD);
     }
     for name in &restored.paused_workers {
         cluster.workers.entry(name.clone()).or_default().paused = true;

@@ -12,7 +12,6 @@ use skep_metadata::keys::{
     AbandonedKey, ChangeKey, FeedBeginKey, HiddenExpiryKey, HistoryHorizonKey, LimitsKey,
     LockExpiryKey, PruneDueKey, ReapKey, RecycledKey,
 };
-use skep_metadata::level::Level;
 use skep_metadata::state::ages::Ages;
 use skep_metadata::state::read;
 use skep_metadata::store::{Direction, ReadState, StateError};
@@ -69,7 +68,7 @@ pub(super) async fn run(
             .await;
     let Ok(Ok(due)) = due else { return };
     sync_quotas(context, replica, &record, due.limits).await;
-    if !due.limits.are_bins_flagged && view.level().is_ok_and(|level| level >= Level::TWO) {
+    if !due.limits.are_bins_flagged {
         flag_bins(context, replica, &mut cursors.flagged_bins).await;
     }
     sync_freeze(context, replica, &view, &record, due.limits).await;
@@ -108,9 +107,8 @@ pub(super) async fn run(
         .await;
     }
     if due.versions || due.reaps || forgets || has_new_policy {
-        let has_short_steps = context.directory().level >= Level::THREE;
-        let files_max = if has_short_steps { limits::PRUNED_FILES_MAX } else { 0 };
-        let step = PruneVersions { policy: Some(policy), limit, files_max };
+        let step =
+            PruneVersions { policy: Some(policy), limit, files_max: limits::PRUNED_FILES_MAX };
         policy_steps(context, replica, &record, || tree_command::What::PruneVersions(step.clone()))
             .await;
     }
@@ -205,7 +203,6 @@ async fn sync_freeze(
     current: DatasourceLimits,
 ) {
     if record.frozen != current.frozen
-        && context.directory().level >= Level::TWO
         && let Ok(as_of) = view.stamp()
     {
         let copy = CopyFreeze { frozen: record.frozen, as_of };

@@ -45,7 +45,8 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
                 return;
             }
         }
-        if replica.leads() {
+        // The sweeps act for clients, so they wait until an old cluster has risen.
+        if replica.leads() && context.directory().level.check_served().is_ok() {
             sweeps.run(&context, &replica).await;
         } else {
             sweeps.queue.set(0);

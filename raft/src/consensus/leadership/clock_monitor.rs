@@ -22,8 +22,7 @@ use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::errors::{REMOVED, RemovedNode, SUPERSEDED};
 use crate::metrics as names;
-use crate::wire::raft::v1::metadata_client::MetadataClient;
-use crate::wire::raft::v1::{ClockReply, ClockRequest};
+use crate::wire::raft::v1::ClockRequest;
 
 /// Polls the peers' clocks until the node shuts down.
 pub(crate) async fn run(context: Arc<Context>) {
@@ -86,7 +85,7 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
     let envelope = Some(context.envelope(GroupId::SYSTEM, RaftId(0), RaftId(0)));
     let request = ClockRequest { envelope, progress: Some(context.lines.progress.own()) };
     let sent = context.clocks.monotonic();
-    let reply = tokio::time::timeout(limits::CLOCK_DEADLINE, ask(context, node, request))
+    let reply = tokio::time::timeout(limits::CLOCK_DEADLINE, context.lines.clock(node, request))
         .await
         .ok()?
         .inspect_err(|status| note_removal(context, node, status))
@@ -104,22 +103,6 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
         room_bytes: reply.room_bytes,
         at: Instant::now(),
     })
-}
-
-async fn ask(
-    context: &Context,
-    node: NodeId,
-    request: ClockRequest,
-) -> Result<ClockReply, tonic::Status> {
-    match context.lines.clock(node, request.clone()).await {
-        // Release 0.1.0 needs a call of its own.
-        Err(refusal) if refusal.code() == tonic::Code::InvalidArgument => {}
-        replied => return replied,
-    }
-    let channel = context.peers.channel(node);
-    let channel = channel.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
-    let mut client = MetadataClient::new(channel);
-    Ok(Box::pin(client.clock(request)).await?.into_inner())
 }
 
 /// Takes this node out of service if `peer` has refused it as removed. Also explains, once, a

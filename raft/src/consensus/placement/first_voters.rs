@@ -1,9 +1,8 @@
 //! Waits for a new group to get its voters. It starts with a single one, so the loss of that node
 //! would lose whatever the group had acknowledged until then.
 //!
-//! Invariant: from level 3, a new datasource gets no caller's command until its leader opens it.
+//! Invariant: a new datasource gets no caller's command until its leader opens it.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::ids::{DatasourceId, GroupId};
 use tokio::time::Instant;
@@ -18,14 +17,8 @@ use crate::errors::ProposeError;
 /// because some nodes may be down.
 pub(crate) async fn wait(context: &Context, group: GroupId) {
     let deadline = Instant::now() + limits::FIRST_VOTERS_WAIT;
-    if context.directory().level >= Level::THREE {
-        if let Err(error) = wait_until_open(context, group, deadline).await {
-            tracing::warn!(%group, %error, "a new datasource is not open yet");
-        }
-        return;
-    }
-    while active_nodes(context) > 1 && !are_complete(context, group) && Instant::now() < deadline {
-        tokio::time::sleep(limits::RECONCILER_STEP_PAUSE).await;
+    if let Err(error) = wait_until_open(context, group, deadline).await {
+        tracing::warn!(%group, %error, "a new datasource is not open yet");
     }
 }
 

@@ -12,8 +12,7 @@ use super::directory::Directory;
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::status;
-use crate::wire::raft::v1::metadata_client::MetadataClient;
-use crate::wire::raft::v1::{GroupStatusRequest, ReplicaStatus};
+use crate::wire::raft::v1::ReplicaStatus;
 
 /// Returns the status of each group's leader, as far as one is found.
 pub(super) async fn leaders(
@@ -51,14 +50,6 @@ async fn ask(context: &Context, node: NodeId) -> Option<Vec<ReplicaStatus>> {
     if node == context.options.node {
         return Some(status::of_leaders(context));
     }
-    let channel = context.peers.channel(node).ok()?;
     let envelope = context.envelope(GroupId::SYSTEM, RaftId(0), RaftId(0));
-    match context.lines.led_groups(node, envelope.clone()).await {
-        // Release 0.1.0 can only report all its replicas.
-        Err(refusal) if refusal.code() == tonic::Code::InvalidArgument => {}
-        replied => return Some(replied.ok()?.replicas),
-    }
-    let request = GroupStatusRequest { envelope: Some(envelope), all: true };
-    let reply = MetadataClient::new(channel).group_status(request).await.ok()?;
-    Some(reply.into_inner().replicas)
+    Some(context.lines.led_groups(node, envelope).await.ok()?.replicas)
 }

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{MemberRole, NodeState};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::time::Instant;
@@ -100,8 +99,7 @@ async fn round(
         let (leader, waiting) = (NodeId(found.node), seen.waiting);
         planned.push(GroupStep { group, action, entry, leader, waiting });
     }
-    // Release 0.1.0 would undo a move whenever it led the system group.
-    if directory.level >= Level::TWO && planned.iter().all(is_at_rest) {
+    if planned.iter().all(is_at_rest) {
         plan_moves(context, &mut planned, &leaders, nodes).await;
     }
     contacts.actions.extend(planned.iter().map(|step| (step.group, step.action)));

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use skep_metadata::level::Level;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::GroupId;
@@ -22,10 +21,6 @@ impl VoterTargets {
     /// # Errors
     /// The store has failed or is corrupt.
     pub fn read(view: &SystemView) -> Result<Self, StateError> {
-        // A node of release 0.1.0 would take further voters away whenever it led the system group.
-        if view.level()? < Level::TWO {
-            return Ok(Self::default());
-        }
         let (pools, mut parities) = (view.pools()?, BTreeMap::new());
         for datasource in view.datasources()? {
             let pool = pools.iter().find(|pool| pool.id == datasource.pool);

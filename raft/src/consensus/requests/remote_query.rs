@@ -172,9 +172,8 @@ impl Context {
             && request.encoded_len() <= limits::LINE_CALL_BYTES_MAX
         {
             match self.lines.lookup(node, request.encode_to_vec().into()).await {
-                // The node runs release 0.1.0, or the answer is too large for a line.
-                Err(status)
-                    if matches!(status.code(), Code::InvalidArgument | Code::OutOfRange) => {}
+                // The answer is too large for a line.
+                Err(status) if status.code() == Code::OutOfRange => {}
                 replied => return replied,
             }
         }

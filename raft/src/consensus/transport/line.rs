@@ -118,7 +118,7 @@ impl Lines {
         }
     }
 
-    /// Asks a node how its replicas stand. Release 0.1.0 refuses the call.
+    /// Asks a node how its replicas stand.
     pub(crate) async fn standings(
         &self,
         node: NodeId,
@@ -130,7 +130,7 @@ impl Lines {
         }
     }
 
-    /// Reads a node's clock. Release 0.1.0 refuses the call.
+    /// Reads a node's clock.
     pub(crate) async fn clock(
         &self,
         node: NodeId,
@@ -142,7 +142,7 @@ impl Lines {
         }
     }
 
-    /// Exchanges reports with a node. Releases before 0.2.0 refuse the call.
+    /// Exchanges reports with a node.
     pub(crate) async fn fitness(
         &self,
         node: NodeId,
@@ -154,7 +154,7 @@ impl Lines {
         }
     }
 
-    /// Sends an encoded query for a few rows. Release 0.1.0 refuses the call.
+    /// Sends an encoded query for a few rows.
     pub(crate) async fn lookup(&self, node: NodeId, request: Bytes) -> Result<QueryReply, Status> {
         match self.call(node, call::What::Lookup(request)).await? {
             call_reply::What::Lookup(reply) => Ok(reply),
@@ -162,7 +162,7 @@ impl Lines {
         }
     }
 
-    /// Asks for the status of the groups that a node leads. Release 0.1.0 refuses the call.
+    /// Asks for the status of the groups that a node leads.
     pub(crate) async fn led_groups(
         &self,
         node: NodeId,

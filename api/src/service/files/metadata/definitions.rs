@@ -4,15 +4,11 @@
 
 use std::collections::BTreeSet;
 
-use skep_metadata::apply::rehearse;
-use skep_metadata::level::Level;
 use skep_metadata::state::saved_form::SavedForm;
 use skep_metadata::wire::meta::v1::workspace_command::What;
 use skep_metadata::wire::meta::v1::{
-    ChangeNamespaces, Command, DeleteNamespace, NamespaceRecord, PutNamespace, ResourcePolicy,
-    WorkspaceCommand, command,
+    ChangeNamespaces, DeleteNamespace, NamespaceRecord, PutNamespace, ResourcePolicy,
 };
-use skep_raft::errors::ProposeError;
 
 use super::value::Definition;
 use crate::auth::rights::{Administer, Authorized, Cluster};
@@ -80,18 +76,7 @@ impl Service {
         context: &RequestContext,
     ) -> Result<(), Failure> {
         if change.put.len() + change.delete.len() > 1 {
-            let whole = What::ChangeNamespaces(change.clone());
-            if self.metadata().level() >= Level::TWO {
-                return self.change_namespaces(proof, whole, context).await;
-            }
-            // Level 1 lacks that command, but this node can tell whether it would be refused.
-            let view = self.metadata().system(context.deadline()).await?;
-            let what = Some(command::What::Workspace(WorkspaceCommand { what: Some(whole) }));
-            if let Some(rejection) =
-                rehearse(&view, Command { what, ..Command::default() }, self.now_micros())?
-            {
-                return Err(ProposeError::Rejected(rejection).into());
-            }
+            return self.change_namespaces(proof, What::ChangeNamespaces(change), context).await;
         }
         for put in change.put {
             self.change_namespaces(proof, What::PutNamespace(put), &context.continued()).await?;

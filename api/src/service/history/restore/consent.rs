@@ -10,7 +10,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::objects::buckets;
 use crate::service::paths::place::Place;
 
-pub(super) const LATER_SHARE: &str = "put contents into a cell or link that was created after \
+const LATER_SHARE: &str = "put contents into a cell or link that was created after \
                                       that time, or into a bucket that was published since, and \
                                       its users may never have seen them";
 
@@ -41,11 +41,7 @@ pub(super) fn check(
 }
 
 /// Returns the stamp at which one of the `receivers` of a restore was last shared, or 0.
-pub(super) fn last_shared_at(
-    view: &SystemView,
-    place: &Place,
-    receivers: &[Bytes],
-) -> Result<u64, Failure> {
+fn last_shared_at(view: &SystemView, place: &Place, receivers: &[Bytes]) -> Result<u64, Failure> {
     let mut last = 0;
     for receiver in receivers {
         let entry = EntryId::try_from(receiver.as_ref()).unwrap_or_default();

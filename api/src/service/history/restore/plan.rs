@@ -1,6 +1,5 @@
 //! Turns the datasource's plan for a restore into a batch.
 
-use skep_metadata::level::Level;
 use skep_metadata::query::path_bytes;
 use skep_metadata::undo::recreate_parents;
 use skep_metadata::wire::meta::v1::batch_step::What;
@@ -22,16 +21,13 @@ use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes};
 
 impl Service {
-    /// Plans the next step. Returns `None` if it must be planned again.
+    /// Plans the next step.
     pub(super) async fn plan_step(
         &self,
         proof: &mut Authorized<WriteTree, Place>,
         settings: &mut RestoreSettings,
         context: &RequestContext,
-    ) -> Result<Option<(Vec<BatchStep>, Restored)>, Failure> {
-        if self.metadata().level() < Level::TWO {
-            return self.compare_and_plan(proof, settings, context).await;
-        }
+    ) -> Result<(Vec<BatchStep>, Restored), Failure> {
         let (mut plan, planned_at) = self.ask_for_plan(proof, settings, context).await?;
         if settings.dry_run && plan.total != 0 {
             Box::pin(self.refuse_versioned(proof, context)).await?;
@@ -78,7 +74,7 @@ impl Service {
         }
         settings.plan = plan;
         consent::check(&self.metadata().system_stale(), place, settings)?;
-        Ok(Some((steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect(), restored)))
+        Ok((steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect(), restored))
     }
 
     /// Fails in a versioned bucket, where the state machine would reject the batch.
@@ -88,7 +84,7 @@ impl Service {
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let place = proof.subject();
-        if self.metadata().level() < Level::THREE || !buckets::is_bucket(place.workspace()) {
+        if !buckets::is_bucket(place.workspace()) {
             return Ok(());
         }
         let question = query::What::RootRules(place.root().base);
@@ -117,8 +113,8 @@ impl Service {
             root: Some(settings.present.as_deref().unwrap_or(place).root()),
             began_at: settings.began_at,
             checks_rights: proof.reach().is_some(),
-            with_hidden: self.shows_hidden(proof),
-            may_split: self.metadata().level() >= Level::THREE,
+            with_hidden: proof.is_by_administrator(),
+            may_split: true,
         });
         let answer = self.query_creating_home(proof, question, context).await?;
         match answer.what {
@@ -181,7 +177,7 @@ impl Service {
 }
 
 /// Returns the guard that a place still has this ETag, or is still free if the ETag is empty.
-pub(super) fn unchanged(place: &Place, etag: &str) -> What {
+fn unchanged(place: &Place, etag: &str) -> What {
     let etags_any = Vec::from_iter((!etag.is_empty()).then(|| etag.to_owned()));
     let condition = Some(Precondition {
         etags_any,

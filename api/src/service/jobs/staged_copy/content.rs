@@ -18,6 +18,7 @@ use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
+use crate::service::Service;
 use crate::service::content::unrestored;
 use crate::service::content::verdict::verdict_for_copy;
 use crate::service::files::tree::absent_or_fault;
@@ -156,7 +157,7 @@ impl StagedCopy<'_> {
                 .unwrap_or_default(),
             chunks_max: limits::CHUNKS_PER_PAGE,
             at: self.source_instant,
-            with_hidden: self.running.service().reads_hidden(&self.endpoints.source),
+            with_hidden: Service::reads_hidden(&self.endpoints.source),
             ..Default::default()
         };
         let question = self.endpoints.source.query(query::What::Content(question));

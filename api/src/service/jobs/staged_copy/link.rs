@@ -3,7 +3,6 @@
 //!
 //! An *owner* of a job is a node that holds or once held the job's lease.
 
-use skep_metadata::level::Level;
 use skep_metadata::state::lineage;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -118,8 +117,7 @@ impl StagedCopy<'_> {
             if position.predecessor.is_some() {
                 inheritance::check_source(view, self.endpoints, position, self.source)?;
             }
-            command.is_arrival |=
-                self.endpoints.removal.is_some() && service.metadata().level() >= Level::FOUR;
+            command.is_arrival |= self.endpoints.removal.is_some();
             if self.keeps_versions
                 && !is_folder(self.source)
                 && view.is_root(from, entry_id(self.source))?

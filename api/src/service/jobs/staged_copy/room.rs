@@ -4,7 +4,6 @@
 //! finished copy is linked at its target. By then the copy would take up disk space until its
 //! history expires.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{Entry, WalkEntry};
 
 use super::StagedCopy;
@@ -46,8 +45,7 @@ impl StagedCopy<'_> {
         let PlannedSize { bytes, entries } = self.planned;
         let mut growth = Growth { bytes: Some(bytes), replaced: 0, entries };
         // A replaced entry still counts in the recycle bin, unless it only gets a new version.
-        let merges =
-            !is_folder(self.source) && self.running.service().metadata().level() >= Level::TWO;
+        let merges = !is_folder(self.source);
         let is_freed =
             |there: &Entry| !target.subject().has_recycle_bin() || (merges && !is_folder(there));
         if let Some(replaced) = self.stat_target().await?.filter(is_freed) {

@@ -5,7 +5,6 @@
 
 use bytes::Bytes;
 use skep_metadata::keys::OwnedKind;
-use skep_metadata::level::Level;
 use skep_metadata::state::lineage;
 use skep_metadata::state::rights::{self, Obstacle, Succession, Surroundings};
 use skep_metadata::system_view::SystemView;
@@ -176,7 +175,7 @@ impl Parties<'_> {
         let succession = Succession::new(self.view, self.user, self.heir);
         let mut prospect = succession.prospect(share, root, &around)?;
         // Search the folder only if it matters whether the rules in question are about it.
-        if prospect.must_close && !around.chain.is_empty() && self.level() >= Level::THREE {
+        if prospect.must_close && !around.chain.is_empty() {
             around.contained = self.contained(root).await?;
             prospect = succession.prospect(share, root, &around)?;
         }
@@ -185,10 +184,6 @@ impl Parties<'_> {
             Some(ending) => Fate::Suspended(ending),
             None => Fate::Kept,
         })
-    }
-
-    fn level(self) -> Level {
-        self.service.metadata().level()
     }
 
     /// Locates a root. Returns `None` if it has left the user's home, or has spent a time in the
@@ -205,7 +200,7 @@ impl Parties<'_> {
             let chain = located.ancestors.iter().chain([&root.entry]);
             around.chain = chain.map(|id| entry_of(id)).collect();
         }
-        if share.link.is_none() && self.level() >= Level::TWO {
+        if share.link.is_none() {
             around.former_chains = self.former_chains(root).await?;
         }
         let parent = self.view.workspace(record_id(&root.from_workspace))?.unwrap_or_default();

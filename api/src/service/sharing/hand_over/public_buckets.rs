@@ -1,7 +1,6 @@
 //! Presents the bucket policies of a user as links, so that a hand-over judges them alike.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{LinkRecord, WorkspaceRecord, WorkspaceScope};
 
@@ -9,9 +8,6 @@ use crate::error_code::Failure;
 
 /// Returns a link to the root of each bucket that the user has published. It is never stored.
 pub(super) fn as_links(view: &SystemView, user: &[u8]) -> Result<Vec<WorkspaceRecord>, Failure> {
-    if view.level()? < Level::FOUR {
-        return Ok(Vec::new());
-    }
     let mut buckets = view.workspaces_in(WorkspaceClass::PublicBuckets)?;
     buckets.retain(|it| it.public_reading.as_ref().is_some_and(|policy| policy.author == user));
     for bucket in &mut buckets {

@@ -1,11 +1,8 @@
 //! The shares that a hand-over keeps, and what it says about the others.
 
 use serde_json::{Value, json};
-use skep_api::app::AppOptions;
-use skep_metadata::level::Level;
 
 use crate::access::COMMON;
-use crate::harness::Node;
 use crate::people_fixtures::{Person, text_of};
 use crate::shares::TestShare;
 use crate::sharing::{Office, PLAN, PLANS};
@@ -51,25 +48,23 @@ async fn make_read_only(office: &Office, who: &Person, path: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_denial_that_the_heir_has_too_ends_nothing_at_any_level() {
-    for level in [Level::ONE, Level::TWO, Level::THREE] {
-        let office = Office::on(Node::start_at_level(level, AppOptions::default()).await).await;
-        let eva = office.node.person("eva").await;
-        let cell = office.cell(&[(&eva.id, "r")]).await;
-        let link = office.link(PLAN, json!({"Label": "Public"})).await;
-        let common = common_cell(&office, "hr", (&eva.id, "r")).await;
-        let past = format!("/a/tree/stat/{}/plan.txt?at={}", cell.slug, now());
-        for who in [&office.bob, &office.ana] {
-            office.deny(who, "common-files/hr/sub").await;
-        }
-        assert_eq!(hand_over(&office).await, ["Plans kept", "Public kept", "hr kept"]);
-        assert_eq!(office.send(&eva, "GET", &past).await.status, 200);
-        assert_eq!(office.stranger("GET", &link, "/download").await.text(), "the plan");
-        assert_eq!(office.on_plan(&eva, "GET", &common).await, 200);
-        let denied = format!("/dav/{}/sub/pay.txt", common.slug);
-        assert_eq!(office.send(&eva, "GET", &denied).await.status, 404);
-        office.close().await;
+async fn a_denial_that_the_heir_has_too_ends_nothing() {
+    let office = Office::unspread().await;
+    let eva = office.node.person("eva").await;
+    let cell = office.cell(&[(&eva.id, "r")]).await;
+    let link = office.link(PLAN, json!({"Label": "Public"})).await;
+    let common = common_cell(&office, "hr", (&eva.id, "r")).await;
+    let past = format!("/a/tree/stat/{}/plan.txt?at={}", cell.slug, now());
+    for who in [&office.bob, &office.ana] {
+        office.deny(who, "common-files/hr/sub").await;
     }
+    assert_eq!(hand_over(&office).await, ["Plans kept", "Public kept", "hr kept"]);
+    assert_eq!(office.send(&eva, "GET", &past).await.status, 200);
+    assert_eq!(office.stranger("GET", &link, "/download").await.text(), "the plan");
+    assert_eq!(office.on_plan(&eva, "GET", &common).await, 200);
+    let denied = format!("/dav/{}/sub/pay.txt", common.slug);
+    assert_eq!(office.send(&eva, "GET", &denied).await.status, 404);
+    office.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,7 +1,6 @@
 //! Tests a browser's way to a provider and back.
 
 use serde_json::{Value, json};
-use skep_metadata::level::Level;
 
 use super::provider::{Provider, parameter};
 use super::{Account, account_of, call};
@@ -57,26 +56,24 @@ async fn the_sign_ins_of_several_tabs_end_in_any_order_and_only_the_oldest_are_d
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_guessed_scope_is_given_up_and_only_once() {
-    for level in [Level::TWO, Level::THREE] {
-        let provider = Provider::at_level(level).await;
-        let mut browser = Browser { node: &provider.node, cookies: Vec::new() };
-        let begun = browser.open(&format!("{START}?next=/there")).await;
-        assert_eq!(browser.cookies[0].starts_with("skep_sign_in="), level == Level::TWO);
-        assert_eq!(parameter(&begun, "scope"), "openid+profile+email+groups");
-        let again = browser.refuse_scope(&begun).await;
-        assert_eq!(parameter(&again, "scope"), "openid+profile+email");
-        let page = browser.open(&provider.callback(&again, &json!({"groups": ["/staff"]}))).await;
-        assert_eq!(page.header("refresh"), "0; url=/there");
+    let provider = Provider::start().await;
+    let mut browser = Browser { node: &provider.node, cookies: Vec::new() };
+    let begun = browser.open(&format!("{START}?next=/there")).await;
+    assert!(browser.cookies[0].starts_with("skep_sign_in_"));
+    assert_eq!(parameter(&begun, "scope"), "openid+profile+email+groups");
+    let again = browser.refuse_scope(&begun).await;
+    assert_eq!(parameter(&again, "scope"), "openid+profile+email");
+    let page = browser.open(&provider.callback(&again, &json!({"groups": ["/staff"]}))).await;
+    assert_eq!(page.header("refresh"), "0; url=/there");
 
-        let begun = browser.open(START).await;
-        let again = browser.refuse_scope(&begun).await;
-        assert_eq!(browser.refuse_scope(&again).await.status, 401);
+    let begun = browser.open(START).await;
+    let again = browser.refuse_scope(&begun).await;
+    assert_eq!(browser.refuse_scope(&again).await.status, 401);
 
-        provider.configure(json!({"Scopes": "profile groups"})).await;
-        let begun = browser.open(START).await;
-        assert_eq!(browser.refuse_scope(&begun).await.status, 401);
-        provider.node.stop().await;
-    }
+    provider.configure(json!({"Scopes": "profile groups"})).await;
+    let begun = browser.open(START).await;
+    assert_eq!(browser.refuse_scope(&begun).await.status, 401);
+    provider.node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,7 +1,6 @@
 //! Tests a provider that signs in the accounts of a directory.
 
 use serde_json::{Value, json};
-use skep_metadata::level::Level;
 
 use super::provider::Provider;
 use super::slapd::{BASE, Slapd};
@@ -26,20 +25,20 @@ fn office(directory: &Slapd, more: &Value) -> Value {
 }
 
 /// Starts a directory that admits Ana and Bob but not Cy, and a provider that does not use it yet.
-async fn start(level: Level) -> Option<(Provider, Slapd)> {
+async fn start() -> Option<(Provider, Slapd)> {
     let directory = Slapd::start().await?;
     for login in ["ana", "bob", "cy"] {
         directory.add_person(login).await;
     }
     directory.add_group("staff", &["ana", "bob"]).await;
-    let provider = Provider::at_level(level).await;
+    let provider = Provider::start().await;
     call(&provider.node, "PUT", OFFICE, office(&directory, &json!({}))).await;
     Some((provider, directory))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_directory_keeps_the_groups_and_the_leavers() {
-    let Some((provider, directory)) = start(Level::THREE).await else { return };
+    let Some((provider, directory)) = start().await else { return };
     let node = &provider.node;
     provider.configure(matched(&json!({}))).await;
     let bob = json!({"number": "bob", "preferred_username": "admin", "groups": ["it"]});
@@ -63,7 +62,7 @@ async fn the_directory_keeps_the_groups_and_the_leavers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_claim_must_fit_exactly_one_entry_that_is_admitted() {
-    let Some((provider, directory)) = start(Level::THREE).await else { return };
+    let Some((provider, directory)) = start().await else { return };
     provider.configure(matched(&json!({}))).await;
     for number in ["cy", "nobody", "a*", " ana", "ａna", "ana)(uid=*", &"a".repeat(999)] {
         assert_eq!(provider.sign_in(json!({"number": number})).await, 403, "{number}");
@@ -90,7 +89,7 @@ async fn a_claim_must_fit_exactly_one_entry_that_is_admitted() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn former_accounts_and_a_disabled_directory_are_problems() {
-    let Some((provider, directory)) = start(Level::THREE).await else { return };
+    let Some((provider, directory)) = start().await else { return };
     let node = &provider.node;
     let ana = json!({"number": "ana", "groups": ["/it"]});
     assert_eq!(provider.sign_in(ana.clone()).await, 200);
@@ -115,7 +114,7 @@ async fn former_accounts_and_a_disabled_directory_are_problems() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn settings_that_are_unsafe_or_would_be_ignored_are_refused() {
-    let Some((provider, _directory)) = start(Level::THREE).await else { return };
+    let Some((provider, _directory)) = start().await else { return };
     let admin = provider.node.admin().await;
     for wrong in [
         json!({"DirectoryClaim": "email"}),
@@ -137,16 +136,5 @@ async fn settings_that_are_unsafe_or_would_be_ignored_are_refused() {
         let draft = provider.draft(&matched(&json!({"DirectoryAttribute": attribute})));
         assert_eq!(provider.node.status_as(&admin, "POST", &test, draft).await, status);
     }
-    provider.node.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_that_an_older_node_refuses_is_stored_during_an_upgrade() {
-    let Some((provider, _directory)) = start(Level::TWO).await else { return };
-    let saved = provider.configure(json!({"Directory": ""})).await;
-    assert!(!saved.to_string().contains("Directory"), "{saved}");
-    let admin = provider.node.admin().await;
-    let draft = provider.draft(&matched(&json!({})));
-    assert_eq!(provider.node.status_as(&admin, "PUT", CONNECTOR, draft).await, 409);
     provider.node.stop().await;
 }

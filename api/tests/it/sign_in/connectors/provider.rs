@@ -11,7 +11,6 @@ use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;
-use skep_metadata::level::Level;
 use tokio::net::TcpListener;
 
 use super::{Account, CONNECTOR, DAY_SECONDS, account_of, call, merged, problem_of, token_of};
@@ -26,10 +25,6 @@ pub(super) struct Provider {
 
 impl Provider {
     pub(super) async fn start() -> Self {
-        Self::at_level(Level::NEWEST).await
-    }
-
-    pub(super) async fn at_level(level: Level) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let issuer = format!("http://{}", listener.local_addr().expect("an address"));
         let secret = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).expect("a key");
@@ -52,8 +47,7 @@ impl Provider {
             .route("/token", post(redeem));
         tokio::spawn(axum::serve(listener, routes).into_future());
         let public_url = Some("http://here".to_owned());
-        let node =
-            Node::start_at_level(level, AppOptions { public_url, ..AppOptions::default() }).await;
+        let node = Node::start_unspread(AppOptions { public_url, ..AppOptions::default() }).await;
         let provider = Self { node, issuer, key: EncodingKey::from_ed_der(secret.as_ref()) };
         provider.configure(json!({"AllowedGroups": ["/staff"], "AdminGroups": ["/it"]})).await;
         provider

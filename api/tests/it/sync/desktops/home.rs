@@ -267,33 +267,32 @@ async fn only_an_administrator_changes_a_layout() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_of_layout_stops_the_desktops_that_signed_in_before() {
-    for (level, status) in [(Level::THREE, 207), (Level::FOUR, 403)] {
-        let node = Node::start_at_level(level, AppOptions::default()).await;
-        let by_session = node.admin().await;
-        let by_token = node.person("ana").await;
-        for person in [&by_session, &by_token] {
-            let desktop = Client::desktop(&node, person);
-            desktop.expect(207, &["PROPFIND "]).await;
-            let url = format!("/a/skep/user/{}/sync-layout", person.login);
-            let top = text_of(&node.call_as(&by_session, "GET", &url, Value::Null).await["Top"]);
-            set_top(&node, &person.login, &top).await;
-            desktop.expect(207, &["PROPFIND "]).await;
-            set_top(&node, &person.login, if top == "home" { "workspaces" } else { "home" }).await;
-            desktop.expect(status, &["PROPFIND ", "PROPFIND common-files"]).await;
-            desktop.rclone().expect(207, &["PROPFIND "]).await;
-        }
-        let new_session = Person { token: node.token().await, ..by_session };
-        for person in [new_session, node.with_new_token(&by_token).await] {
-            Client::desktop(&node, &person).expect(207, &["PROPFIND "]).await;
-        }
-        node.stop().await;
+    let node = Node::start().await;
+    let by_session = node.admin().await;
+    let by_token = node.person("ana").await;
+    for person in [&by_session, &by_token] {
+        let desktop = Client::desktop(&node, person);
+        desktop.expect(207, &["PROPFIND "]).await;
+        let url = format!("/a/skep/user/{}/sync-layout", person.login);
+        let top = text_of(&node.call_as(&by_session, "GET", &url, Value::Null).await["Top"]);
+        set_top(&node, &person.login, &top).await;
+        desktop.expect(207, &["PROPFIND "]).await;
+        set_top(&node, &person.login, if top == "home" { "workspaces" } else { "home" }).await;
+        desktop.expect(403, &["PROPFIND ", "PROPFIND common-files"]).await;
+        desktop.rclone().expect(207, &["PROPFIND "]).await;
     }
+    let new_session = Person { token: node.token().await, ..by_session };
+    for person in [new_session, node.with_new_token(&by_token).await] {
+        Client::desktop(&node, &person).expect(207, &["PROPFIND "]).await;
+    }
+    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_account_from_an_earlier_level_keeps_the_list_of_workspaces() {
     let node = Node::start_at_level(Level::TWO, AppOptions::default()).await;
-    let ana = node.person("ana").await;
+    node.raise_level().await;
+    let ana = node.admin().await;
     assert_eq!(Client::desktop(&node, &ana).names("").await, ["common-files", "personal-files"]);
     node.stop().await;
 }

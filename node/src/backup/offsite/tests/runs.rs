@@ -8,7 +8,6 @@ use futures_util::TryStreamExt;
 use object_store::ObjectMeta;
 use prost::Message;
 use skep_metadata::keys::{ChunkKey, StateKey};
-use skep_metadata::level::Level;
 use skep_metadata::store::Family;
 use skep_metadata::wire::meta::v1::{ChunkRecord, PlacedChunk};
 use skep_placement::chunk::ChunkChecksum;
@@ -99,7 +98,7 @@ impl Site {
 
     /// Makes the next backup with the clock at `day`, and returns its id.
     pub(super) async fn back_up(&self, day: u64, chunks: &[&'static str]) -> String {
-        let number = BackupNumber::highest(&self.target).await.unwrap().next_at(Level::NEWEST);
+        let number = BackupNumber::highest(&self.target).await.unwrap().next();
         self.run(number, day, Chunks(chunks)).await.unwrap()
     }
 
@@ -169,17 +168,6 @@ async fn no_clock_changes_the_order_of_backups() {
     site.keep_last(2).await;
     assert_eq!(site.ids().await, ids[11..]);
     assert_eq!(BackupNumber::highest(&site.target).await.unwrap(), BackupNumber(11));
-}
-
-#[tokio::test]
-async fn an_older_release_can_still_write_the_newest_backup() {
-    let site = Site::new().await;
-    site.run(BackupNumber(0), 1, Chunks(&["by the old release"])).await.unwrap();
-    let number = BackupNumber::highest(&site.target).await.unwrap().next_at(Level::TWO);
-    site.run(number, 2, Chunks(&["during the upgrade"])).await.unwrap();
-    let last = site.run(BackupNumber(0), 3, Chunks(&["after going back"])).await.unwrap();
-    site.keep_last(1).await;
-    assert_eq!(site.ids().await, [last]);
 }
 
 #[tokio::test]

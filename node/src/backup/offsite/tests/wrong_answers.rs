@@ -5,7 +5,6 @@
 
 use std::ops::Range;
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::PlacedChunk;
 
 use super::bucket::WrongAnswer::{
@@ -98,7 +97,7 @@ async fn perform(command: TriedCommand, bucket: &MemoryBucket) -> Result<bool, O
     let site = bucket.open().await?;
     match command {
         TriedCommand::Run => {
-            let number = BackupNumber::highest(&site.target).await?.next_at(Level::NEWEST);
+            let number = BackupNumber::highest(&site.target).await?.next();
             site.run(number, 4, Chunks(&[SHARED, "new"])).await.map(|_| true)
         }
         TriedCommand::Prune => site.prune(2).await.map(|()| true),

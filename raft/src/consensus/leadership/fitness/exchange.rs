@@ -9,7 +9,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::time::{Instant, sleep_until, timeout};
-use tonic::{Code, Status};
+use tonic::Status;
 
 use crate::consensus::context::Context;
 use crate::consensus::leadership::clock_monitor::others;
@@ -61,12 +61,8 @@ async fn call(context: &Context, node: NodeId) -> NodeId {
     let reply = timeout(fitness.patience, context.lines.fitness(node, request)).await;
     let mut peers = fitness.peers();
     let contact = peers.entry(node).or_default();
-    contact.report = match reply {
-        Ok(Ok(report)) => Some(report),
-        // A release before 0.2.0 refuses the call, which is an answer too.
-        Ok(Err(refusal)) if refusal.code() == Code::InvalidArgument => None,
-        Ok(Err(_)) | Err(_) => return node,
-    };
+    let Ok(Ok(report)) = reply else { return node };
+    contact.report = Some(report);
     if is_padded {
         contact.took_padding_at = Some(Instant::now());
     }

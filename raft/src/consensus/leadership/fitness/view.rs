@@ -31,7 +31,7 @@ pub(crate) struct FitnessView {
 pub(super) struct PeerView {
     pub(super) answers: Flow,
     pub(super) calls: Flow,
-    /// `None` if the peer is silent in both directions, or runs a release before 0.2.0.
+    /// `None` if the peer is silent in both directions.
     pub(super) report: Option<FitnessReport>,
 }
 
