@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_metadata::level::Level;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
@@ -18,6 +19,7 @@ use skep_placement::chunk::{InvalidPgCount, PgCount};
 use skep_placement::cluster_view::ClusterView;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, Epoch, NodeId, PgId, PoolId};
 use skep_placement::placement_map::PlacementGroup;
+use skep_placement::pool_layout::{PoolState, Scheme};
 use skep_placement::profile::{Code, FailureDomain, Profile};
 use skep_placement::repair_plan::ChunkRecord;
 use skep_raft::handle::Metadata;
@@ -32,8 +34,10 @@ const GATHER: Duration = Duration::from_millis(100);
 /// A pool's profile and placement groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PoolMap {
-    /// The current profile.
-    pub profile: Profile,
+    /// The current profile, and its limit per zone.
+    pub scheme: Scheme,
+    /// True if the sets are levelled. See [`PoolState::balanced`].
+    pub balanced: bool,
     /// True if the profile adapts to the number of nodes.
     pub automatic: bool,
     /// The number of placement groups.
@@ -42,6 +46,13 @@ pub struct PoolMap {
     pub topology: u64,
     /// The placement groups, by index.
     pub groups: Vec<PlacementGroup>,
+}
+
+impl PoolMap {
+    /// Returns the settings from which the pool's layout is computed.
+    pub fn state(&self) -> PoolState {
+        PoolState { scheme: self.scheme, automatic: self.automatic, balanced: self.balanced }
+    }
 }
 
 /// The storage settings of a datasource.
@@ -60,6 +71,8 @@ pub struct DatasourceMap {
 pub struct ClusterMap {
     /// The applied index of the system group when the map was built.
     pub index: u64,
+    /// The level of the cluster.
+    pub level: Level,
     /// The version of everything that decides where data belongs.
     pub topology: u64,
     /// All devices, with the state that the system group records.
@@ -93,6 +106,7 @@ impl ClusterMap {
             system.nodes()?.into_iter().map(|node| (NodeId(node.id), node)).collect();
         let mut map = Self {
             index: system.index()?,
+            level: system.level()?,
             topology: system.cluster()?.map_or(0, |cluster| cluster.topology),
             view: system.cluster_view()?,
             nodes,
@@ -145,7 +159,9 @@ impl ClusterMap {
         record: &ChunkRecord,
     ) -> Option<(Assessment, u64)> {
         let (_, group, pool) = self.place(self.datasources.get(&datasource)?.pool, &chunk)?;
-        Some((assess(&self.view, pool.profile, group, record), pool.topology))
+        let mut assessment = assess(&self.view, pool.scheme, group, record);
+        assessment.harmless &= self.level >= Level::FIVE;
+        Some((assessment, pool.topology))
     }
 }
 
@@ -158,7 +174,11 @@ fn pool_map(system: &SystemView, pool: &meta::PoolRecord) -> Result<PoolMap, Map
         return Err(wrong());
     }
     Ok(PoolMap {
-        profile: profile(&record).ok_or_else(wrong)?,
+        scheme: Scheme {
+            profile: profile(&record).ok_or_else(wrong)?,
+            protects_zones: pool.protects_zones,
+        },
+        balanced: pool.balanced,
         automatic: record.automatic,
         count,
         topology: pool.topology,
@@ -168,7 +188,8 @@ fn pool_map(system: &SystemView, pool: &meta::PoolRecord) -> Result<PoolMap, Map
 
 fn group(record: meta::PgRecord) -> PlacementGroup {
     let acting = record.acting.into_iter().map(DeviceId).collect();
-    PlacementGroup { epoch: Epoch(record.epoch), acting }
+    let intended = record.intended.into_iter().map(DeviceId).collect();
+    PlacementGroup { epoch: Epoch(record.epoch), acting, intended }
 }
 
 /// Returns the placement fields of a stored chunk record, or `None` if it is invalid.

@@ -217,6 +217,11 @@ impl DeviceStore {
         self.shared.reserve.spare(space)
     }
 
+    /// Returns the number by which the kernel knows the device's file system.
+    pub(crate) fn file_system(&self) -> Option<u64> {
+        Some(rustix::fs::stat(&self.shared.folder).ok()?.st_dev)
+    }
+
     /// Stores a shard like [`Self::put`], but counts the device as full at `limit`.
     pub(crate) async fn put_within(
         &self,

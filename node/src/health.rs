@@ -91,7 +91,7 @@ fn record_pools(status: &StatusSource) {
     let silent: Vec<_> = devices.filter(|device| !status.health.answers(*device)).collect();
     for (id, pool) in &map.pools {
         if map.datasources.values().any(|source| source.pool == *id) {
-            let parity = usize::from(pool.profile.code.parity());
+            let parity = usize::from(pool.scheme.profile.code.parity());
             let is_readable = pool.groups.iter().all(|group| {
                 group.acting.iter().filter(|device| silent.contains(device)).count() <= parity
             });

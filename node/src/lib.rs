@@ -40,6 +40,7 @@ pub mod identity;
 pub mod join;
 pub mod known_nodes;
 pub mod master_key;
+mod measurements;
 pub mod node;
 pub mod password;
 pub mod peers;

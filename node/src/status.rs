@@ -256,7 +256,7 @@ impl StatusSource {
         status.pools = map
             .pools
             .iter()
-            .map(|(id, pool)| pool_row(id.0, pool.profile, pool.automatic, pool.count, pool))
+            .map(|(id, pool)| pool_row(id.0, pool.scheme.profile, pool.automatic, pool.count, pool))
             .collect();
         let unprotected = status.pools.iter().filter(|pool| pool.code.ends_with("+0"));
         status.warnings.extend(unprotected.map(|pool| Warning::one_copy(pool.id)));
@@ -304,7 +304,7 @@ impl StatusSource {
             // Count against the profile that an automatic pool is about to get.
             let profile = map.pools.get(&datasource.pool).map(|pool| {
                 let is_due = pool.automatic && pool.topology != map.topology;
-                if is_due { map.view.auto_profile() } else { pool.profile }
+                if is_due { map.view.auto_profile() } else { pool.scheme.profile }
             });
             let counted = timeout(RESPONSE_TIMEOUT, self.count(map, GroupId::from(*id), profile))
                 .await

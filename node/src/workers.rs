@@ -4,6 +4,7 @@ pub mod backlog;
 pub(crate) mod calls;
 pub mod collect;
 pub mod damage;
+pub(crate) mod due_steps;
 pub mod exposure;
 pub(crate) mod index_check;
 pub(crate) mod loss;

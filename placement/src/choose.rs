@@ -23,9 +23,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster_view::ClusterView;
 use crate::ids::{DeviceId, InstanceId};
-use crate::layout::{Candidates, Layout};
+use crate::layout::{Candidates, Layout, Spread};
 use crate::placement_map::PlacementGroup;
-use crate::profile::{Code, FailureDomain, Profile};
+use crate::pool_layout::Scheme;
+use crate::profile::{Code, FailureDomain};
 
 /// The reason for skipping a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,8 +43,8 @@ pub enum DeviceFailure {
 /// The inputs for placing one chunk.
 #[derive(Clone, Copy, Debug)]
 pub struct PlacementRequest<'a> {
-    /// The pool's profile.
-    pub profile: Profile,
+    /// The pool's profile and its limit per zone.
+    pub scheme: Scheme,
     /// Length of the chunk, in bytes.
     pub length: u64,
     /// If true, a write with fewer than 1+m live domains spreads over devices instead of failing.
@@ -186,7 +187,7 @@ pub struct WritePlan {
     candidates: Candidates,
     instance: InstanceId,
     code: Code,
-    domain: FailureDomain,
+    spread: Spread,
     shards: Vec<Shard>,
     /// The shard index sent to each device under the current instance id.
     sent: BTreeMap<DeviceId, u8>,
@@ -199,14 +200,14 @@ impl WritePlan {
         request: &PlacementRequest<'_>,
         instance: InstanceId,
     ) -> (Self, Vec<WriteDecision>) {
-        let wanted = Code::for_chunk(request.profile, request.length);
+        let wanted = Code::for_chunk(request.scheme.profile, request.length);
         let mut plan = Self {
             wanted,
             degraded_to_devices: request.degraded_to_devices,
             candidates: Candidates::new(request),
             instance,
             code: wanted,
-            domain: request.profile.domain,
+            spread: Spread::of(request.scheme),
             shards: Vec::new(),
             sent: BTreeMap::new(),
             phase: Phase::Writing,
@@ -247,7 +248,7 @@ impl WritePlan {
     /// Returns the current kind of failure domain. It is `Device` for a degraded write, where too
     /// few of the profile's domains are up.
     pub fn domain(&self) -> FailureDomain {
-        self.domain
+        self.spread.domain
     }
 
     /// Returns the current location of the shards.
@@ -322,7 +323,7 @@ impl WritePlan {
         }
         match (self.candidates.lay_out(self.wanted, self.degraded_to_devices), failure) {
             (Some(layout), DeviceFailure::Down | DeviceFailure::Full)
-                if layout.code == self.code && layout.domain == self.domain =>
+                if layout.code == self.code && layout.spread == self.spread =>
             {
                 match self.substitute(device, true) {
                     Some(substitute) => vec![self.send(index, substitute)],
@@ -342,7 +343,7 @@ impl WritePlan {
     fn substitute(&self, failed: DeviceId, slow_too: bool) -> Option<DeviceId> {
         let others =
             self.shards.iter().map(|shard| shard.device).filter(|device| *device != failed);
-        self.candidates.substitute(self.domain, others, &self.sent, slow_too)
+        self.candidates.substitute(self.spread, others, &self.sent, slow_too)
     }
 
     fn send(&mut self, index: u8, device: DeviceId) -> WriteDecision {
@@ -355,7 +356,7 @@ impl WritePlan {
 
     fn adopt(&mut self, layout: Layout) -> Vec<WriteDecision> {
         self.code = layout.code;
-        self.domain = layout.domain;
+        self.spread = layout.spread;
         self.shards = layout.devices.iter().map(|device| Shard::on(*device)).collect();
         self.sent = layout.devices.iter().copied().zip(0..).collect();
         let instance = self.instance;
@@ -401,7 +402,7 @@ impl WritePlan {
             self.shards.iter().filter(|shard| shard.durable).map(|shard| shard.device).collect();
         let domains: BTreeSet<u32> = durable
             .iter()
-            .filter_map(|device| self.candidates.domain_number(*device, self.domain))
+            .filter_map(|device| self.candidates.domain_number(*device, self.spread.domain))
             .collect();
         if domains.len() < usize::from(self.code.write_quorum()) {
             return None;

@@ -170,6 +170,15 @@ impl ClusterView {
         self.devices.values()
     }
 
+    /// Returns the devices that count for a pool's layout. Those that are out or await a successor
+    /// count too, because neither an outage nor a replacement may change it.
+    pub fn members(&self) -> impl Iterator<Item = &Device> {
+        self.devices().filter(|device| {
+            let returns = device.state == DeviceState::Out || self.vacancies.contains(&device.node);
+            device.weight > 0 && (device.state.keeps_places() || returns)
+        })
+    }
+
     /// The device with an id.
     pub fn device(&self, id: DeviceId) -> Option<&Device> {
         self.devices.get(&id)
@@ -199,6 +208,9 @@ impl ClusterView {
     /// Returns the `auto` profile for this cluster, counting only nodes and devices that are
     /// eligible for sets. Devices that are out and vacancies count too: neither an outage nor a
     /// replacement may lower the profile.
+    ///
+    /// The state machine calls this, so its results never change. It only gives a new pool its
+    /// first profile, and [`crate::pool_layout::choose`] takes over from there.
     pub fn auto_profile(&self) -> Profile {
         let counts = |state: DeviceState| state.keeps_places() || state == DeviceState::Out;
         let placed = || self.devices().filter(|device| counts(device.state) && device.weight > 0);

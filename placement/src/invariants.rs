@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::choose::Placed;
 use crate::cluster_view::ClusterView;
 use crate::ids::DeviceId;
-use crate::profile::FailureDomain;
+use crate::profile::{Code, FailureDomain};
 
 /// An invariant that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -63,6 +63,12 @@ pub fn check_domains(
         }
     }
     Ok(())
+}
+
+/// Returns true if no zone has more of these devices than an erasure code has parity shards.
+pub fn survives_zone(view: &ClusterView, code: Code, devices: &[DeviceId]) -> bool {
+    let zones = || devices.iter().map(|device| view.domain_of(*device, FailureDomain::Zone));
+    zones().all(|zone| zones().filter(|other| *other == zone).count() <= code.parity().into())
 }
 
 /// Checks that a placement may be acknowledged: each shard has a device in a distinct domain, w

@@ -5,6 +5,7 @@
 //! *instance*. A chunk's id hashes to a placement group ([`chunk`]), which maps to a set of devices
 //! in different failure domains ([`placement_map`]). That set is the chunk's *home*.
 //!
+//! - [`pool_layout`] gives a pool its profile, its sets and its room.
 //! - [`choose`] places the shards of a write and reacts to failing devices.
 //! - [`assessment`] compares the devices of a chunk with its home.
 //! - [`repair_plan`] restores a chunk's redundancy and brings it home.
@@ -26,6 +27,7 @@ pub mod invariants;
 mod layout;
 pub mod limits;
 pub mod placement_map;
+pub mod pool_layout;
 pub mod profile;
 mod rendezvous;
 pub mod repair_plan;

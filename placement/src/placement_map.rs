@@ -5,6 +5,9 @@
 //! with draining devices last. Its first k+m devices are therefore in different domains, if enough
 //! domains exist.
 //!
+//! The state machine creates pools with [`initial_map`], so old logs replay only while it and
+//! [`ideal_set`] stay as they are. [`crate::pool_layout`] levels those sets afterwards.
+//!
 //! Invariants: a device that stays in a set keeps its position. When one device is added, removed
 //! or reweighted, positions in sets move only to or from that device, which is the least possible
 //! movement.
@@ -105,12 +108,15 @@ pub struct PlacementGroup {
     pub epoch: Epoch,
     /// The devices on which the group's chunks belong.
     pub acting: Vec<DeviceId>,
+    /// The set once the devices that are out or draining serve again. It is empty if that is the
+    /// acting set.
+    pub intended: Vec<DeviceId>,
 }
 
 impl PlacementGroup {
     /// Creates a group at its first epoch.
     pub fn new(acting: Vec<DeviceId>) -> Self {
-        Self { epoch: Epoch(1), acting }
+        Self { epoch: Epoch(1), acting, intended: Vec::new() }
     }
 
     /// Returns the devices on which the shards of an erasure code belong, in any order. There are

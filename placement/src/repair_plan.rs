@@ -4,6 +4,8 @@
 //! Invariants:
 //! - A record lists no device twice, and a plan never adds a shard to a failure domain in which
 //!   another shard stays.
+//! - A plan exceeds the limit per zone only to restore parity or to empty a device, and only if no
+//!   other zone can take the shard.
 //! - A shard that is on any device of its home stays there, so no more data moves than necessary.
 //!
 //! A chunk's *home* is the device set of its placement group. An *instance* is one encoding of the
@@ -16,8 +18,8 @@ use crate::choose::{DeviceFailure, PlacementRequest};
 use crate::cluster_view::{DeviceState, Domain};
 use crate::ids::DeviceId;
 use crate::invariants::check_domains;
-use crate::layout::{Candidates, Layout};
-use crate::profile::Code;
+use crate::layout::{Candidates, Layout, Spread};
+use crate::profile::{Code, FailureDomain};
 
 /// The placement fields of a chunk's record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,14 +110,22 @@ pub fn plan_repair(request: &PlacementRequest<'_>, record: &ChunkRecord) -> Repa
 }
 
 /// Plans like [`plan_repair`], but gives a device a shard of an erasure code only if `has_room`
-/// agrees. A lack of room never reduces k, because that would take even more room.
+/// agrees. A smaller k takes even more room, so a lack of room reduces k only for a chunk that lost
+/// a shard because its device filled up.
 pub fn plan_repair_within(
     request: &PlacementRequest<'_>,
     record: &ChunkRecord,
     has_room: &dyn Fn(DeviceId, Code) -> bool,
 ) -> RepairPlan {
-    let wanted = Code::for_chunk(request.profile, record.length);
+    let wanted = Code::for_chunk(request.scheme.profile, record.length);
     Repair { request, record, wanted, has_room }.plan()
+}
+
+/// The choice of whether a step may exceed the limit per zone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ZoneLimit {
+    Obey,
+    Ignore,
 }
 
 struct Repair<'a> {
@@ -127,9 +137,9 @@ struct Repair<'a> {
 
 impl<'a> Repair<'a> {
     fn plan(&self) -> RepairPlan {
-        let PlacementRequest { view, profile, group, .. } = *self.request;
+        let PlacementRequest { view, scheme, group, .. } = *self.request;
         let record = self.record;
-        if record.missing == 0 && assess(view, profile, group, record) == Assessment::default() {
+        if record.missing == 0 && assess(view, scheme, group, record) == Assessment::default() {
             return RepairPlan::Nothing;
         }
         let found = self.shards(|shard, device| !record.lacks(shard) && self.answers(device)).len();
@@ -152,15 +162,19 @@ impl<'a> Repair<'a> {
         if lost.is_empty() {
             return self.bring_home();
         }
-        let plan = self.fill(&lost).or_else(|| self.shrink());
+        let plan = self
+            .fill(&lost, ZoneLimit::Obey)
+            .or_else(|| self.leave_full_device(&lost))
+            .or_else(|| self.fill(&lost, ZoneLimit::Ignore))
+            .or_else(|| self.shrink());
         plan.unwrap_or(RepairPlan::Wait(WaitReason::NoFreeDomain { indexes: lost }))
     }
 
     /// Finds devices for as many of the `displaced` shards as possible.
-    fn fill(&self, displaced: &[u8]) -> Option<RepairPlan> {
+    fn fill(&self, displaced: &[u8], limit: ZoneLimit) -> Option<RepairPlan> {
         let devices = &self.record.devices;
         let staying = (0_u8..).zip(devices).filter(|(shard, _)| !displaced.contains(shard));
-        let mut used: BTreeSet<_> = staying.map(|(_, device)| self.domain_of(*device)).collect();
+        let mut placed: Vec<_> = staying.map(|(_, device)| *device).collect();
         let home = self.request.group.home(self.record.code);
         let mut shards = Vec::new();
         for shard in displaced {
@@ -169,11 +183,43 @@ impl<'a> Repair<'a> {
             let others = home.iter().chain(self.request.preference);
             let others = others.filter(|device| !devices.contains(device));
             let mut choices = devices.get(usize::from(*shard)).into_iter().chain(others).copied();
-            let chosen = choices
-                .find(|device| self.takes_shards(*device) && used.insert(self.domain_of(*device)));
+            let chosen = choices.find(|device| {
+                self.takes_shards(*device)
+                    && placed.iter().all(|other| self.domain_of(*other) != self.domain_of(*device))
+                    && (limit == ZoneLimit::Ignore || self.zone_takes(&placed, *device))
+            });
+            placed.extend(chosen);
             shards.extend(chosen.map(|device| (*shard, device)));
         }
         (!shards.is_empty()).then_some(RepairPlan::Fill(shards))
+    }
+
+    /// Returns true if the limit per zone lets a device have a shard beside these others.
+    fn zone_takes(&self, others: &[DeviceId], device: DeviceId) -> bool {
+        let zone = |id| self.request.view.domain_of(id, FailureDomain::Zone);
+        let neighbours = others.iter().filter(|other| zone(**other) == zone(device));
+        !self.request.scheme.protects_zones || neighbours.count() < self.record.code.parity().into()
+    }
+
+    /// Restores the parity with fewer data shards, as an upload would, if a shard is missing only
+    /// because its device is full. A dead device never leads here, or its loss could fill the rest.
+    fn leave_full_device(&self, lost: &[u8]) -> Option<RepairPlan> {
+        let is_full = |device: DeviceId| {
+            self.request.view.state(device).keeps_places()
+                && self.answers(device)
+                && self.is_full(device)
+        };
+        if self.shards(|shard, device| lost.contains(&shard) && is_full(device)) != lost {
+            return None;
+        }
+        let shards = usize::from(self.wanted.domains_min())..=usize::from(self.wanted.total());
+        let mut codes = shards.rev().filter_map(|shards| self.wanted.shrunk_to(shards));
+        let within = Spread::of(self.request.scheme);
+        let Layout { code, devices, .. } = codes.find_map(|code| {
+            let layout = self.layout_of(code).filter(|_| code != self.record.code)?;
+            (layout.spread == within).then_some(layout)
+        })?;
+        Some(RepairPlan::ReEncode { code, devices })
     }
 
     /// Restores the parity with fewer data shards, if too few failure domains are left for the
@@ -189,25 +235,21 @@ impl<'a> Repair<'a> {
     }
 
     fn bring_home(&self) -> RepairPlan {
-        let PlacementRequest { view, profile, group, failures, .. } = *self.request;
+        let PlacementRequest { view, scheme, group, .. } = *self.request;
         let home = group.home(self.wanted);
         let away = self.shards(|_, device| !home.contains(&device));
         if self.record.code != self.wanted
             || away.is_empty()
             || home.len() < self.record.devices.len()
-            || check_domains(view, profile.domain, home).is_err()
+            || check_domains(view, scheme.profile.domain, home).is_err()
         {
             return self.evacuate_or(WaitReason::TooFewDomains { wanted: self.wanted });
         }
         let vacant = || home.iter().copied().filter(|id| !self.record.devices.contains(id));
         let devices: Vec<_> = vacant().filter(|device| !self.takes_shards(*device)).collect();
-        let is_full = |device: &DeviceId| {
-            failures.get(device) == Some(&DeviceFailure::Full)
-                || !(self.has_room)(*device, self.record.code)
-        };
         if devices.is_empty() {
             RepairPlan::Fill(away.into_iter().zip(vacant()).collect())
-        } else if devices.iter().any(is_full) {
+        } else if devices.iter().any(|device| self.is_full(*device)) {
             self.evacuate_or(WaitReason::HomeNotWritable { devices })
         } else {
             // Wait, because a slow or unresponsive device will soon either recover or be marked
@@ -216,24 +258,42 @@ impl<'a> Repair<'a> {
         }
     }
 
-    /// Moves the shards on draining devices to any other device, or else waits.
+    /// Moves the shards on draining devices to any other device, and those that are too many for
+    /// their zone to another zone. Otherwise it waits.
     fn evacuate_or(&self, reason: WaitReason) -> RepairPlan {
         let view = self.request.view;
         let draining = self.shards(|_, device| view.state(device) == DeviceState::Draining);
-        self.fill(&draining).unwrap_or(RepairPlan::Wait(reason))
+        let crowded = self.shards(|shard, device| {
+            let earlier = self.record.devices.get(..usize::from(shard)).unwrap_or_default();
+            !self.zone_takes(earlier, device)
+        });
+        self.fill(&draining, ZoneLimit::Obey)
+            .or_else(|| self.fill(&draining, ZoneLimit::Ignore))
+            .or_else(|| self.fill(&crowded, ZoneLimit::Obey))
+            .unwrap_or(RepairPlan::Wait(reason))
     }
 
     /// Returns the layout of a new instance, unless it needs a slow, draining or full device.
     fn layout(&self) -> Option<Layout> {
+        let roomy = Candidates::new(self.request).lay_out(self.wanted, false)?;
+        // A lack of room must not make a re-encoding give up the limit per zone.
+        self.layout_of(roomy.code).filter(|layout| layout.spread == roomy.spread)
+    }
+
+    fn layout_of(&self, code: Code) -> Option<Layout> {
         let mut candidates = Candidates::new(self.request);
-        let code = candidates.lay_out(self.wanted, false)?.code;
         for device in self.request.view.devices() {
             if !(self.has_room)(device.id, code) {
                 candidates.exclude(device.id, DeviceFailure::Full);
             }
         }
-        let layout = candidates.lay_out(self.wanted, false).filter(|layout| layout.code == code)?;
+        let layout = candidates.lay_out(code, false).filter(|layout| layout.code == code)?;
         layout.devices.iter().all(|device| self.works(*device)).then_some(layout)
+    }
+
+    fn is_full(&self, device: DeviceId) -> bool {
+        self.request.failures.get(&device) == Some(&DeviceFailure::Full)
+            || !(self.has_room)(device, self.record.code)
     }
 
     fn shards(&self, holds: impl Fn(u8, DeviceId) -> bool) -> Vec<u8> {
@@ -242,7 +302,7 @@ impl<'a> Repair<'a> {
     }
 
     fn domain_of(&self, device: DeviceId) -> Option<Domain<'a>> {
-        self.request.view.domain_of(device, self.request.profile.domain)
+        self.request.view.domain_of(device, self.request.scheme.profile.domain)
     }
 
     fn answers(&self, device: DeviceId) -> bool {

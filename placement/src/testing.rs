@@ -48,3 +48,16 @@ impl ClusterBuilder {
         }))
     }
 }
+
+/// Builds zones named `z1`, `z2` and so on, whose nodes each have one device of these weights.
+pub fn zoned(zones: &[&[u32]]) -> ClusterView {
+    let nodes =
+        (1..).zip(zones).flat_map(|(zone, weights)| weights.iter().map(move |w| (zone, *w)));
+    ClusterView::new((1..).zip(nodes).map(|(id, (zone, weight)): (u64, (u64, u32))| Device {
+        id: DeviceId(id),
+        node: NodeId(id),
+        zone: format!("z{zone}"),
+        weight,
+        state: DeviceState::Up,
+    }))
+}

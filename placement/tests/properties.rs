@@ -551,7 +551,7 @@ fn request<'a>(
 ) -> PlacementRequest<'a> {
     let Setup { profile, length, degraded, .. } = setup;
     PlacementRequest {
-        profile: *profile,
+        scheme: (*profile).into(),
         length: *length,
         degraded_to_devices: *degraded,
         group,

@@ -142,9 +142,9 @@ async fn store_once(
     let map = shared.maps.current();
     let (ds, pg, group, pool) = locate(&map, datasource, &chunk)?;
     let failures = shared.health.failures();
-    let preference = preference_list(&map.view, pg, pool.profile.domain);
+    let preference = preference_list(&map.view, pg, pool.scheme.profile.domain);
     let request = PlacementRequest {
-        profile: pool.profile,
+        scheme: pool.scheme,
         length: u64::try_from(plaintext.bytes.len()).expect("usize fits u64"),
         degraded_to_devices: ds.degraded_to_devices,
         group,
@@ -348,7 +348,7 @@ impl ChunkWrite {
         // If the chunk's devices cannot be compared with its placement group, the topology version
         // defaults to 0. That is older than every real version, so the group queues the chunk for
         // repair.
-        let (Assessment { away, below_profile, .. }, topology) =
+        let (Assessment { away, below_profile, harmless, .. }, topology) =
             self.map.assess(self.datasource, self.chunk, &placed).unwrap_or_default();
         metrics::counter!(CHUNKS_STORED).increment(1);
         metrics::counter!(CHUNK_BYTES_STORED).increment(placed.length);
@@ -368,6 +368,7 @@ impl ChunkWrite {
             key_version: 0,
             blake3: self.plaintext.blake3.to_bytes().into(),
             below_profile,
+            harmless,
             nonce: Bytes::new(),
         };
         DurableChunk { chunk, owner: self.owner }

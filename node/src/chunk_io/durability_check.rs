@@ -82,11 +82,16 @@ pub(super) async fn check_stored(
                     stored.owner.note_sent(repair.key(*shard), *device);
                 }
                 repair.store(&shards).await?;
-                let meta::ShardRepaired { devices, missing, away, below_profile, topology, .. } =
-                    repair.recorded(&shards)?;
-                let was = std::mem::take(&mut stored.chunk);
-                stored.chunk =
-                    meta::StoredChunk { devices, missing, away, below_profile, topology, ..was };
+                let repaired = repair.recorded(&shards)?;
+                stored.chunk = meta::StoredChunk {
+                    devices: repaired.devices,
+                    missing: repaired.missing,
+                    away: repaired.away,
+                    below_profile: repaired.below_profile,
+                    harmless: repaired.harmless,
+                    topology: repaired.topology,
+                    ..std::mem::take(&mut stored.chunk)
+                };
             }
             _other => *stored = rewrite_chunk(shared, datasource, chunk, &record).await?,
         }

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - Background work leaves room for uploads. Only a shard that returns to its device, or goes to
-//!   that device's successor, may fill it, because the cluster is then no fuller than before.
+//!   that device's successor, may fill it, because the cluster is then no fuller than before. So may
+//!   one that an upload could not store.
 //! - Work that frees a device never waits because the device is full.
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use skep_placement::choose::{DeviceFailure, PlacementRequest};
 use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::DeviceId;
+use skep_placement::invariants::survives_zone;
 use skep_placement::profile::Code;
 use skep_placement::repair_plan::{ChunkRecord, RepairPlan, plan_repair, plan_repair_within};
 
@@ -53,6 +55,7 @@ impl RepairRoom {
     pub(super) fn limit(&self, device: DeviceId, code: Code) -> FillLimit {
         if code == self.record.code {
             let had_room = self.record.devices.iter().any(|old| self.is_in_place_of(device, *old));
+            let had_room = had_room || self.lacks_shard_of_full_device();
             return if had_room { FillLimit::Full } else { FillLimit::NearlyFull };
         }
         let frees_as_much = code.data() >= self.record.code.data()
@@ -85,7 +88,7 @@ impl RepairRoom {
     /// Moves a shard off a device that is too full for re-encodings to `code`. Otherwise a sixth
     /// node would stay empty beside five full ones, because 4+2 needs room on all of them.
     fn make_room(&self, request: &PlacementRequest<'_>, code: Code) -> Option<RepairPlan> {
-        let domain = |device| request.view.domain_of(device, request.profile.domain);
+        let domain = |device| request.view.domain_of(device, request.scheme.profile.domain);
         // The target must be well below the lowest limit, or shards would move back and forth.
         let is_roomy = |fullness: Fullness| {
             let margin = fullness.capacity(FillLimit::Full) / 10;
@@ -102,7 +105,23 @@ impl RepairRoom {
         crowded.find_map(|(shard, from)| {
             let staying = || self.record.devices.iter().filter(|device| **device != from);
             let is_apart = |to: &DeviceId| staying().all(|other| domain(*other) != domain(*to));
-            targets.clone().find(is_apart).map(|to| RepairPlan::Fill(vec![(shard, to)]))
+            let keeps_zones = |to: &DeviceId| {
+                let devices = self.record.filled(&[(shard, *to)]).devices;
+                !request.scheme.protects_zones
+                    || survives_zone(request.view, self.record.code, &devices)
+            };
+            let to = targets.clone().find(|to| is_apart(to) && keeps_zones(to))?;
+            Some(RepairPlan::Fill(vec![(shard, to)]))
+        })
+    }
+
+    /// Returns true if an upload gave a shard up because its device filled up. That shard may go
+    /// wherever the upload could have put it.
+    fn lacks_shard_of_full_device(&self) -> bool {
+        (0..).zip(&self.record.devices).any(|(shard, device)| {
+            self.record.lacks(shard)
+                && self.map.view.state(*device) == DeviceState::Up
+                && self.usage.get(device).map(DeviceUsage::condition) == Some(DeviceCondition::Full)
         })
     }
 

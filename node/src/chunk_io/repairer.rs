@@ -195,11 +195,21 @@ impl<'a> ChunkRepair<'a> {
         let usage = self.shared.health.usage();
         let room = RepairRoom { map: Arc::clone(&self.map), usage, record: self.seen.clone() };
         let plan = self.with_request(|request| room.plan(request))?;
+        if matches!(plan, None | Some(RepairPlan::Wait(_))) && self.has_become_harmless()? {
+            return Ok(Some(RepairPlan::Nothing));
+        }
         // The salvage of an unreadable chunk is worth any room.
         if !matches!(plan, Some(RepairPlan::Wait(_))) {
             self.room = Some(room);
         }
         Ok(plan)
+    }
+
+    /// Returns true if a chunk can wait without harm, but its record does not say so yet.
+    fn has_become_harmless(&self) -> Result<bool, RepairError> {
+        let (assessment, topology) = self.assess(&self.seen)?;
+        let is_current = topology >= self.map.topology.max(self.record.topology);
+        Ok(is_current && self.seen.missing == 0 && assessment.harmless && !self.record.harmless)
     }
 
     fn with_request<T>(
@@ -210,11 +220,11 @@ impl<'a> ChunkRepair<'a> {
         let found = self.map.datasources.get(&datasource).zip(self.map.place(pg.pool, &chunk));
         let (datasource, (_, group, pool)) = found.ok_or(RepairError::Record(chunk))?;
         let request = PlacementRequest {
-            profile: pool.profile,
+            scheme: pool.scheme,
             length: self.seen.length,
             degraded_to_devices: datasource.degraded_to_devices,
             group,
-            preference: &preference_list(&self.map.view, pg, pool.profile.domain),
+            preference: &preference_list(&self.map.view, pg, pool.scheme.profile.domain),
             view: &self.map.view,
             failures: &self.shared.health.failures(),
         };
@@ -305,7 +315,8 @@ impl<'a> ChunkRepair<'a> {
         shards: &[(u8, DeviceId)],
     ) -> Result<meta::ShardRepaired, RepairError> {
         let filled = self.seen.filled(shards);
-        let (Assessment { gone, away, below_profile }, topology) = self.assess(&filled)?;
+        let (Assessment { gone, away, below_profile, harmless }, topology) =
+            self.assess(&filled)?;
         Ok(meta::ShardRepaired {
             chunk: Some(instance_record(self.header.chunk.0)),
             instance: self.record.instance,
@@ -316,6 +327,7 @@ impl<'a> ChunkRepair<'a> {
             devices: filled.devices.iter().map(|device| device.0).collect(),
             away,
             below_profile,
+            harmless,
             topology,
         })
     }
@@ -324,7 +336,7 @@ impl<'a> ChunkRepair<'a> {
     /// it.
     async fn reencode(&self, code: Code, devices: Vec<DeviceId>) -> Result<Repaired, RepairError> {
         let placed = ChunkRecord { code, devices, missing: 0, length: self.seen.length };
-        let (Assessment { away, below_profile, .. }, topology) = self.assess(&placed)?;
+        let (Assessment { away, below_profile, harmless, .. }, topology) = self.assess(&placed)?;
         let tight = self.room.as_ref().and_then(|room| room.borrowed_room(&placed.devices, code));
         // The delete list does not count the chunks in flight, which alone could use up small room.
         let _turn = match tight {
@@ -357,6 +369,7 @@ impl<'a> ChunkRepair<'a> {
             devices: placed.devices.iter().map(|device| device.0).collect(),
             away,
             below_profile,
+            harmless,
             topology,
             blake3: self.record.blake3.clone(),
             ..meta::StoredChunk::default()

@@ -286,6 +286,7 @@ pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
         free_bytes: usage.free_bytes,
         room_bytes: (condition != DeviceCondition::Failed).then_some(usage.room_bytes),
         spare_reserve_bytes,
+        file_system: store.file_system(),
         live_bytes: usage.live_bytes,
         allocated_bytes: usage.allocated_bytes,
         reclaimable_bytes: usage.reclaimable_bytes,

@@ -233,8 +233,9 @@ fn endangered(
 ) -> ChunkScope {
     let pool = map.datasources.get(&datasource).and_then(|found| map.pools.get(&found.pool));
     let is_covered = pool.is_some_and(|pool| {
-        let domains = gone.iter().map(|device| map.view.domain_of(*device, pool.profile.domain));
-        domains.collect::<BTreeSet<_>>().len() <= usize::from(pool.profile.code.parity())
+        let domains =
+            gone.iter().map(|device| map.view.domain_of(*device, pool.scheme.profile.domain));
+        domains.collect::<BTreeSet<_>>().len() <= usize::from(pool.scheme.profile.code.parity())
     });
     if is_covered && map.is_scanned(totals) { ChunkScope::Queued } else { ChunkScope::All }
 }

@@ -77,13 +77,13 @@ impl ActionRequest<'_> {
         let mut changes = Vec::new();
         for ((id, datasource), totals) in map.datasources.iter().zip(answers) {
             let Some(pool) = map.pools.get(&datasource.pool) else { continue };
-            let mut new = if pool.automatic { after.auto_profile() } else { pool.profile };
+            let mut new = if pool.automatic { after.auto_profile() } else { pool.scheme.profile };
             if let Some(What::SetProfile(set)) = operation(command)
                 && self.view.whole_of(DatasourceId(set.datasource))? == self.view.whole_of(*id)?
             {
                 new = set.profile.as_ref().and_then(profile).unwrap_or(new);
             }
-            changes.push(ProfileChange { old: pool.profile, new, totals: totals.ok() });
+            changes.push(ProfileChange { old: pool.scheme.profile, new, totals: totals.ok() });
         }
         Ok(changes)
     }

@@ -1,8 +1,8 @@
 //! Adapts pools to the cluster's devices.
 //!
 //! On the leader of the system group, the worker marks devices as out when they have been silent
-//! for the grace period, resolves the `auto` profile and updates the device set of each placement
-//! group. The [scan](super::scan) then finds the data that must move.
+//! for the grace period, and applies the [layout](skep_placement::pool_layout) of each pool. The
+//! [scan](super::scan) then finds the data that must move.
 //!
 //! Invariant: a proposal for a new device set includes the epoch (version number) that it was
 //! computed from. If the epoch has changed in the meantime, the proposal is rejected.
@@ -13,18 +13,20 @@ use std::time::Duration;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_metadata::wire::meta::v1::cluster_command::What;
 use skep_placement::cluster_view::DeviceState;
-use skep_placement::ids::{GroupId, PgId, PoolId};
-use skep_placement::placement_map::{PlacementGroup, ideal_set, next_set};
+use skep_placement::ids::{DeviceId, GroupId, PoolId};
+use skep_placement::pool_layout::{Usage, choose, next_sets};
 use skep_placement::profile::{FailureDomain, Profile};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
 use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::time::Instant;
 
+use super::due_steps::DueSteps;
 use super::silence::SilentDevices;
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 use crate::cluster_map::{ClusterMap, ClusterMaps, PoolMap, code_record};
 use crate::device_health::DeviceHealth;
+use crate::measurements::{DeviceSizes, Measurements};
 
 /// The polling interval for the cluster map.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -42,6 +44,7 @@ pub struct PlacementWorker {
     worker: WorkerHandle,
     /// Every node watches the devices, so that a new leader does not restart the grace period.
     silent: SilentDevices,
+    steps: DueSteps,
 }
 
 impl PlacementWorker {
@@ -53,7 +56,15 @@ impl PlacementWorker {
         grace: Duration,
     ) -> Self {
         let worker = metadata.worker(WorkerName::Placement);
-        Self { metadata, maps, health, grace, worker, silent: SilentDevices::default() }
+        Self {
+            metadata,
+            maps,
+            health,
+            grace,
+            worker,
+            silent: SilentDevices::default(),
+            steps: DueSteps::default(),
+        }
     }
 
     /// Runs until the future is dropped.
@@ -82,10 +93,12 @@ impl PlacementWorker {
         }
     }
 
-    async fn adapt(&self, map: Arc<ClusterMap>) -> Result<(), ProposeError> {
+    async fn adapt(&mut self, map: Arc<ClusterMap>) -> Result<(), ProposeError> {
         let marks = self.marks(&map);
         if !map.is_placed() {
-            let computed = tokio::task::spawn_blocking(move || placements(&map)).await;
+            let sizes = DeviceSizes::new(&map.view, &self.health.usage());
+            let measured = Measurements::gather(&self.metadata, &map, sizes).await;
+            let computed = tokio::task::spawn_blocking(move || placements(&map, &measured)).await;
             for set in computed.unwrap_or_default() {
                 fail::fail_point!("move-before-placement");
                 let (pool, groups) = (set.pool, set.changes.len());
@@ -96,6 +109,12 @@ impl PlacementWorker {
                     "updated the pool's placement for the current devices"
                 );
             }
+        } else if marks.is_empty()
+            && let Some((pool, scheme)) = self.steps.next(&self.metadata, &map, &self.health).await
+        {
+            let rebalance = meta::Rebalance { pool: Some(pool.0) };
+            self.propose(meta::operator_command::What::Rebalance(rebalance).into()).await?;
+            tracing::info!(%pool, %scheme, "the pool has room for a better layout, and takes it");
         }
         for mark in marks {
             self.propose(What::SetDeviceOut(mark)).await?;
@@ -132,50 +151,29 @@ impl PlacementWorker {
 }
 
 /// Returns one command for each pool whose sets were computed for an older topology.
-fn placements(map: &ClusterMap) -> Vec<meta::SetPlacement> {
+fn placements(map: &ClusterMap, measured: &Measurements) -> Vec<meta::SetPlacement> {
     let outdated = map.pools.iter().filter(|(_, pool)| pool.topology != map.topology);
-    let placements = outdated.map(|(id, pool)| {
-        let profile = if pool.automatic { map.view.auto_profile() } else { pool.profile };
-        meta::SetPlacement {
-            pool: id.0,
-            profile: Some(profile_record(profile, pool.automatic)),
-            changes: changes(map, *id, pool, profile),
-            topology: map.topology,
-        }
-    });
-    placements.collect()
+    outdated.map(|(id, pool)| placement(map, *id, pool, &measured.of_pool(map, *id))).collect()
 }
 
-/// Returns the set changes that the current devices and the profile require.
-fn changes(
-    map: &ClusterMap,
-    pool: PoolId,
-    sets: &PoolMap,
-    profile: Profile,
-) -> Vec<meta::PgChange> {
-    let change = |(index, pg): (u32, &PlacementGroup)| {
-        let current = &pg.acting;
-        // Normally devices keep their positions in the set, so that little data moves. Recompute
-        // the set from scratch if the erasure code changed (every chunk is re-encoded anyway) or
-        // the set was never full (it holds no complete chunks). In those cases, keeping positions
-        // would leave a device at the same position in every group.
-        let is_kept =
-            profile.code == sets.profile.code && current.len() == usize::from(profile.code.total());
-        let acting = match is_kept {
-            true => next_set(&map.view, PgId { pool, index }, profile, current),
-            false => ideal_set(&map.view, PgId { pool, index }, profile),
-        };
-        // If the cluster has fewer domains than the profile needs, keep the set rather than shrink
-        // it.
-        let worth = acting != *current
-            && acting.len() >= current.len().min(usize::from(profile.code.total()));
-        worth.then(|| meta::PgChange {
-            index,
-            epoch_was: pg.epoch.0,
-            acting: acting.iter().map(|device| device.0).collect(),
-        })
-    };
-    (0..).zip(&sets.groups).filter_map(change).collect()
+fn placement(map: &ClusterMap, id: PoolId, pool: &PoolMap, usage: &Usage) -> meta::SetPlacement {
+    let scheme = choose(&map.view, pool.state(), usage).scheme;
+    let next = next_sets(&map.view, id, pool.state(), scheme, &pool.groups);
+    let changed = (0..).zip(&pool.groups).zip(next).filter(|((_, was), is)| *was != is);
+    let numbers = |set: &[DeviceId]| set.iter().map(|device| device.0).collect();
+    let changes = changed.map(|((index, _), group)| meta::PgChange {
+        index,
+        epoch_was: group.epoch.0,
+        acting: numbers(&group.acting),
+        intended: numbers(&group.intended),
+    });
+    meta::SetPlacement {
+        pool: id.0,
+        profile: Some(profile_record(scheme.profile, pool.automatic)),
+        protects_zones: scheme.protects_zones,
+        changes: changes.collect(),
+        topology: map.topology,
+    }
 }
 
 /// Converts a profile to its stored form.

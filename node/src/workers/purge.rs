@@ -190,8 +190,11 @@ fn awaits_compaction(health: &DeviceHealth) -> bool {
 fn is_full(map: &ClusterMap, health: &DeviceHealth, datasource: DatasourceId) -> bool {
     let Some(datasource) = map.datasources.get(&datasource) else { return false };
     let Some(pool) = map.pools.get(&datasource.pool) else { return false };
-    let domain =
-        if datasource.degraded_to_devices { FailureDomain::Device } else { pool.profile.domain };
+    let domain = if datasource.degraded_to_devices {
+        FailureDomain::Device
+    } else {
+        pool.scheme.profile.domain
+    };
     let failures = health.failures();
     let (mut all, mut with_room) = (BTreeSet::new(), BTreeSet::new());
     for device in map.view.devices().filter(|device| device.state != DeviceState::Lost) {
@@ -200,7 +203,7 @@ fn is_full(map: &ClusterMap, health: &DeviceHealth, datasource: DatasourceId) ->
             with_room.insert(device.domain(domain));
         }
     }
-    let needed = usize::from(pool.profile.code.domains_min());
+    let needed = usize::from(pool.scheme.profile.code.domains_min());
     with_room.len() < needed && needed <= all.len()
 }
 

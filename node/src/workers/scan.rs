@@ -85,10 +85,10 @@ fn finding(
     // Skip a record that was placed for a newer topology than this map's. It may name devices that
     // this map does not know yet.
     let record = placed.record.as_ref().filter(|record| record.topology <= map.topology)?;
-    let (Assessment { gone, away, below_profile }, _) =
+    let (Assessment { gone, away, below_profile, harmless }, _) =
         map.assess(datasource, ChunkId(placed.chunk?.into()), &placement_of(record)?)?;
-    let is_new =
-        gone & !record.missing != 0 || (away, below_profile) != (record.away, record.below_profile);
+    let is_new = gone & !record.missing != 0
+        || (away, below_profile, harmless) != (record.away, record.below_profile, record.harmless);
     is_new.then_some(meta::ScanFinding {
         chunk: placed.chunk,
         instance: record.instance,
@@ -96,5 +96,6 @@ fn finding(
         gone,
         away,
         below_profile,
+        harmless,
     })
 }

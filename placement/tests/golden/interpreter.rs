@@ -268,7 +268,7 @@ impl Interpreter {
     fn with_request<T>(&self, work: impl FnOnce(&PlacementRequest<'_>) -> T) -> T {
         let preference = self.preference();
         work(&PlacementRequest {
-            profile: self.profile,
+            scheme: self.profile.into(),
             length: self.length,
             degraded_to_devices: self.degraded,
             group: &self.group,

@@ -43,6 +43,7 @@ use self::machines::{
     recover_group,
 };
 use self::past::{flag_bins, history, policy, prune, purge, recycle, return_entry, version};
+use crate::level::Level;
 use crate::state::GroupKind;
 use crate::state::access::{reach, root};
 use crate::state::buckets::versioned_guard;
@@ -89,8 +90,16 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
         What::CloseSessions(close) => return session::close(transaction, close),
         What::Tree(command) => tree(transaction, command),
         What::Content(inner) => content(transaction, inner, &command.quotas),
-        What::Cluster(command) => {
-            topology::tracked(transaction, |transaction| cluster(transaction, command))
+        What::Cluster(inner) => {
+            let run = |transaction: &mut Transaction<'_>| {
+                topology::tracked(transaction, |transaction| cluster(transaction, inner))
+            };
+            // The first command of a cluster brings its level with it.
+            if transaction.level().max(command.resulting_level()) >= Level::FIVE {
+                machines::balance::after_growth(transaction, run)
+            } else {
+                run(transaction)
+            }
         }
         What::Identity(command) => identity(transaction, command),
         What::Workspace(command) => workspace(transaction, command),

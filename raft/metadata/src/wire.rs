@@ -33,6 +33,7 @@ impl From<&meta::v1::StoredChunk> for meta::v1::ChunkRecord {
             contents: 0,
             blake3: stored.blake3.clone(),
             below_profile: stored.below_profile,
+            harmless: stored.harmless,
             nonce: stored.nonce.clone(),
             damage_reports: 0,
             revision: 0,

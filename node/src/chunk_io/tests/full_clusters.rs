@@ -99,7 +99,7 @@ impl PlayedCluster {
             self.live_bytes().into_iter().map(|(id, live)| (id, report(id, live))).collect();
         let full = usage.iter().filter(|(_, usage)| usage.condition() == DeviceCondition::Full);
         let request = PlacementRequest {
-            profile,
+            scheme: profile.into(),
             length: CHUNK_BYTES,
             degraded_to_devices: false,
             group: &PlacementGroup::new(ideal_set(view, group_of(chunk), profile)),

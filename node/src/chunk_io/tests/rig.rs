@@ -314,10 +314,18 @@ pub(super) fn map(
         preference_list(&view, pg, profile.domain).into_iter().take(total).collect()
     });
     let group = PlacementGroup::new(acting);
-    let pool = PoolMap { profile, automatic: false, count, topology, groups: vec![group] };
+    let pool = PoolMap {
+        scheme: profile.into(),
+        balanced: false,
+        automatic: false,
+        count,
+        topology,
+        groups: vec![group],
+    };
     let datasource = DatasourceMap { pool: POOL, name: "test".into(), degraded_to_devices: false };
     ClusterMap {
         index,
+        level: skep_metadata::level::Level::NEWEST,
         topology,
         view,
         nodes: (1..=settings.nodes)

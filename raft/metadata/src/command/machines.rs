@@ -1,6 +1,7 @@
 //! The commands for the cluster: nodes, devices, groups and placement.
 
 pub(super) mod backup;
+pub(super) mod balance;
 mod closed_home;
 pub(super) mod cluster;
 pub(super) mod datasource;

@@ -55,8 +55,8 @@ pub(crate) fn shard_repaired(
         let copy = ShardCopy { instance: record.instance, shard, device };
         surplus::list(transaction, &mut record, copy)?;
     }
-    let ShardRepaired { missing, away, below_profile, topology, .. } = *command;
-    let record = ChunkRecord { missing, away, below_profile, topology, ..record };
+    let ShardRepaired { missing, away, below_profile, harmless, topology, .. } = *command;
+    let record = ChunkRecord { missing, away, below_profile, harmless, topology, ..record };
     repair_queue::put_placed(transaction, key.chunk, record)?;
     Ok(Done::default())
 }

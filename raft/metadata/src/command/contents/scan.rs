@@ -62,6 +62,7 @@ fn note(
         chunk::check_missing(finding.gone, chunk::code(record.code.as_ref(), 0)?, 0)?;
         record.missing |= finding.gone;
         (record.away, record.below_profile) = (finding.away, finding.below_profile);
+        record.harmless = finding.harmless;
         record.topology = topology;
     } else {
         repair_queue::doubt(&mut record);

@@ -10,7 +10,7 @@ pub(crate) mod succession;
 use skep_placement::cluster_view::ClusterView;
 use skep_placement::ids::{DatasourceId, GroupId, NodeId};
 
-use super::{backup, device, node, placement};
+use super::{backup, balance, device, node, placement};
 use crate::command::AuditDescription;
 use crate::command::access::rights_revision;
 use crate::command::contents::scrub;
@@ -85,6 +85,7 @@ pub(crate) fn apply(
         }
         What::Scrub(request) => scrub::request(transaction, *request),
         What::Backup(command) => backup::apply(transaction, command),
+        What::Rebalance(command) => balance::rebalance(transaction, *command),
         What::HoldMoves(command) => hold_moves(transaction, command.seconds),
         What::PauseWorker(command) => {
             change_worker(transaction, &command.worker, |worker| worker.paused = command.paused)
@@ -121,6 +122,7 @@ pub(crate) fn about(command: &OperatorCommand) -> Option<AuditDescription<'stati
         What::SetFrozen(set) => ("unfreeze-datasource", set.datasource.to_string()),
         What::PreferLeader(set) => ("set-leader", format!("{} to {}", set.group, set.node)),
         What::AvoidVoter(set) => ("replace-voter", format!("{} in {}", set.node, set.group)),
+        What::Rebalance(_) => ("rebalance", String::new()),
         What::Scrub(_) => ("scrub", String::new()),
         What::Backup(command) => return backup::about(command),
         What::HoldMoves(_) => return None,

@@ -15,6 +15,7 @@ use skep_placement::placement_map;
 use skep_placement::profile::{self, FailureDomain};
 
 use crate::keys::{ClusterKey, PgKey, PoolKey};
+use crate::level::Level;
 use crate::state::contents::chunk;
 use crate::state::machines::cluster;
 use crate::state::machines::topology::view;
@@ -44,13 +45,20 @@ pub(crate) fn pool_of(transaction: &mut Transaction<'_>, wanted: &Profile) -> Re
     let groups = placement_map::initial_map(&view, pool, profile);
     let count = PgCount::NEW_POOL.get();
     let topology = read::expect(transaction.state(), &ClusterKey {})?.topology;
-    transaction.put(
-        &PoolKey { pool },
-        &PoolRecord { id: pool.0, profile: Some(stored), placement_groups: count, topology },
-    );
+    let balanced = transaction.level() >= Level::FIVE;
+    let record = PoolRecord {
+        id: pool.0,
+        profile: Some(stored),
+        placement_groups: count,
+        // An older topology makes the placement worker level these sets.
+        topology: topology.saturating_sub(balanced.into()),
+        balanced,
+        protects_zones: false,
+    };
+    transaction.put(&PoolKey { pool }, &record);
     for (index, group) in (0..count).zip(groups) {
         let acting = group.acting.iter().map(|device| device.0).collect();
-        let record = PgRecord { epoch: group.epoch.0, acting };
+        let record = PgRecord { epoch: group.epoch.0, acting, intended: Vec::new() };
         transaction.put(&PgKey { pool, index }, &record);
     }
     Ok(pool)
@@ -65,6 +73,7 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetPlacement) -> 
         return Err(refuse(RejectionCode::Stale, "the pool was placed for a later topology"));
     }
     pool.topology = command.topology;
+    pool.protects_zones = command.protects_zones;
     if let Some(wanted) = &command.profile {
         pool.profile = Some(stored_profile(profile(wanted)?, wanted.automatic));
     }
@@ -90,10 +99,11 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetPlacement) -> 
             );
             return Err(refuse_at(RejectionCode::Stale, detail, place));
         }
-        if group.acting == change.acting {
+        if group.acting == change.acting && group.intended == change.intended {
             continue;
         }
         group.acting.clone_from(&change.acting);
+        group.intended.clone_from(&change.intended);
         group.epoch += 1;
         transaction.put(&key, &group);
         count += 1;
@@ -109,7 +119,7 @@ fn check_set(
 ) -> Result<(), Stop> {
     let distinct: BTreeSet<&u64> = change.acting.iter().collect();
     if change.acting.is_empty()
-        || change.acting.len() > usize::from(SHARDS_MAX)
+        || change.acting.len().max(change.intended.len()) > usize::from(SHARDS_MAX)
         || distinct.len() != change.acting.len()
     {
         return Err(refuse_at(

@@ -327,6 +327,7 @@ fn as_stored(chunk: ChunkId, record: &ChunkRecord) -> StoredChunk {
         key_version: record.key_version,
         blake3: record.blake3.clone(),
         below_profile: record.below_profile,
+        harmless: record.harmless,
         nonce: record.nonce.clone(),
     }
 }

@@ -29,6 +29,7 @@ pub(crate) fn put_placed(
 
 /// Marks a record as needing repair, so that a worker compares its devices with the topology.
 pub(crate) fn doubt(record: &mut ChunkRecord) {
+    record.harmless = false;
     if !record.needs_repair() {
         // It does not matter which shard is flagged, because the worker plans from the devices and
         // not from this mask.
@@ -62,6 +63,7 @@ pub(crate) fn row_of(record: &ChunkRecord) -> Option<RepairRecord> {
             spare: (record.missing != 0).then_some(spare),
             unreadable: record.is_unreadable(),
             below_profile: record.below_profile,
+            harmless: record.harmless && record.missing == 0,
         }
     })
 }
@@ -71,6 +73,7 @@ pub(crate) fn count(totals: &mut GroupTotals, row: RepairRecord) {
     totals.repair_queue += 1;
     totals.unreadable_chunks += u64::from(row.unreadable);
     totals.below_profile_chunks += u64::from(row.below_profile);
+    totals.harmless_chunks += u64::from(row.harmless);
     if row.spare.is_some() {
         totals.damaged_chunks += 1;
         totals.damaged_bytes += row.bytes;
@@ -83,6 +86,7 @@ fn uncount(totals: &mut GroupTotals, row: RepairRecord) -> Result<(), StateError
     take(&mut totals.repair_queue, 1, "the repair queue")?;
     take(&mut totals.unreadable_chunks, row.unreadable.into(), "unreadable chunks")?;
     take(&mut totals.below_profile_chunks, row.below_profile.into(), "chunks below the profile")?;
+    take(&mut totals.harmless_chunks, row.harmless.into(), "harmless chunks")?;
     if row.spare.is_none() {
         return take(&mut totals.misplaced_bytes, row.bytes, "misplaced bytes");
     }

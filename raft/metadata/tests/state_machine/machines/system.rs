@@ -274,8 +274,9 @@ fn raft_ids_are_never_used_again() {
 fn placement_compares_epochs() {
     let mut group = made();
     let set = |epoch_was, acting: &[u64]| {
-        let changes = vec![PgChange { index: 7, epoch_was, acting: acting.to_vec() }];
-        What::SetPlacement(SetPlacement { pool: 1, profile: None, changes, topology: 0 })
+        let changes =
+            vec![PgChange { index: 7, epoch_was, acting: acting.to_vec(), intended: vec![] }];
+        What::SetPlacement(SetPlacement { pool: 1, changes, ..Default::default() })
     };
     let pg = PgId { pool: PoolId(1), index: 7 };
     let old = group.view().pg(pg).unwrap().unwrap().acting[0];

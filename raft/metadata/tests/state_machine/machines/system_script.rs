@@ -152,8 +152,8 @@ fn placement(verb: &str, words: &Words<'_>) -> Option<cluster_command::What> {
                 words.value("acting").unwrap_or("").split(',').filter(|device| !device.is_empty());
             let acting = acting.map(|device| device.parse().unwrap()).collect();
             let index = u32::try_from(number(0)).unwrap();
-            let changes = vec![PgChange { index, epoch_was: number(1), acting }];
-            What::SetPlacement(SetPlacement { pool: 1, profile: None, changes, topology: 0 })
+            let changes = vec![PgChange { index, epoch_was: number(1), acting, intended: vec![] }];
+            What::SetPlacement(SetPlacement { pool: 1, changes, ..Default::default() })
         }
         _ => return None,
     })
