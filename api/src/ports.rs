@@ -55,7 +55,7 @@ pub use proposal::Proposal;
 pub use scrub::ScrubStatus;
 pub use status::{
     ClusterStatus, DatasourceStatus, DeviceStatus, DiskUsage, GroupStatus, JobStatus, NodeStatus,
-    PoolStatus, QuotaStatus, Readiness, StoredClass,
+    PoolStatus, QuotaStatus, Readiness, RoomStatus, StoredClass,
 };
 pub use warning::{Warning, WarningCause};
 pub use warning_kind::{WarningKind, WarningSeverity};

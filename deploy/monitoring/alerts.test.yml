@@ -13,6 +13,8 @@ tests:
       - { series: 'skep_data_folder_room_bytes{job="skep"}', values: 9e9+0x420 }
       - { series: 'skep_device_size_bytes{job="skep"}', values: 10000+0x420 }
       - { series: 'skep_device_room_bytes{job="skep"}', values: 9000+0x420 }
+      - { series: 'skep_pool_capacity_bytes{job="skep"}', values: 10000+0x420 }
+      - { series: 'skep_pool_room_bytes{job="skep"}', values: 9000+0x420 }
       - { series: 'skep_device_up{job="skep"}', values: 1+0x420 }
       - { series: 'skep_api_requests_total{status="2xx", job="skep"}', values: 0+999x420 }
       - { series: 'skep_api_requests_total{status="5xx", job="skep"}', values: 0+1x420 }
@@ -42,6 +44,8 @@ tests:
       - { series: 'skep_data_folder_room_bytes{job="skep"}', values: 9e8+0x420 }
       - { series: 'skep_device_size_bytes{job="skep"}', values: 10000+0x420 }
       - { series: 'skep_device_room_bytes{job="skep"}', values: 400-1x420 }
+      - { series: 'skep_pool_capacity_bytes{job="skep"}', values: 10000+0x420 }
+      - { series: 'skep_pool_room_bytes{job="skep"}', values: 400-1x420 }
       - { series: 'skep_device_up{job="skep"}', values: 0+0x420 }
       - { series: 'skep_api_requests_total{status="2xx", job="skep"}', values: 0+90x420 }
       - { series: 'skep_api_requests_total{status="5xx", job="skep"}', values: 0+2x420 }

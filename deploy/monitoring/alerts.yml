@@ -58,14 +58,14 @@ groups:
             the folder. Once it is full, only changes that free space are accepted.
 
       - alert: SkepDevicesNearlyFull
-        expr: sum by (job) (skep_device_room_bytes) / sum by (job) (skep_device_size_bytes) < 0.05
+        expr: min by (job) (skep_pool_room_bytes / (skep_pool_capacity_bytes + 1)) < 0.05
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "The devices are nearly full"
           description: >-
-            Uploads will soon be refused. Add disks with `skep device add`. `skep status` shows how
-            much `skep purge` would free.
+            Uploads will soon be refused. `skep status` names the nodes or zones that need a disk,
+            and shows how much `skep purge` would free.
 
       - alert: SkepRequestsFail
         expr: |
@@ -154,7 +154,7 @@ groups:
 
       - alert: SkepFullInTwoWeeks
         expr: |
-          sum by (job) (predict_linear(skep_device_room_bytes[3d], 14 * 86400)) < 0
+          min by (job) (predict_linear(skep_pool_room_bytes[3d], 14 * 86400)) < 0
           or predict_linear(skep_data_folder_room_bytes[3d], 14 * 86400) < 0
         for: 6h
         labels: { severity: warning }

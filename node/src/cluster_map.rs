@@ -139,6 +139,12 @@ impl ClusterMap {
         Some((id, group, map))
     }
 
+    /// Returns the pools that have a datasource.
+    pub fn used_pools(&self) -> impl Iterator<Item = (PoolId, &PoolMap)> {
+        let is_used = |id: PoolId| self.datasources.values().any(|source| source.pool == id);
+        self.pools.iter().map(|(id, pool)| (*id, pool)).filter(move |(id, _)| is_used(*id))
+    }
+
     /// Returns true if the device sets of all pools fit the current topology.
     pub fn is_placed(&self) -> bool {
         self.pools.values().all(|pool| pool.topology == self.topology)

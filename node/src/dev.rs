@@ -230,7 +230,7 @@ async fn start(
         report(&format!("{} is ready at {}", node.name, node.api_url()));
     }
     let first_unsettled = |status: &[u8]| {
-        let unsettled = settled::first_unsettled(status, plan.nodes.len(), first.devices.len());
+        let unsettled = settled::first_unsettled(status, plan.nodes.len());
         unsettled.or_else(|| settled::unplaced(status).filter(|_what| is_growing))
     };
     wait_until_settled(first, first_unsettled, report).await?;

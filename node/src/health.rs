@@ -23,6 +23,7 @@ use time::OffsetDateTime;
 
 use crate::chunk_io::metrics::{DAMAGED_SHARDS, SCRUBBED_SHARDS, WRONG_CHUNKS};
 use crate::device_store::metrics::RECORDS_CORRUPT;
+use crate::measurements::DeviceSizes;
 use crate::status::StatusSource;
 use crate::telemetry::{Metrics, number};
 use crate::tls::api::ServedCertificate;
@@ -89,13 +90,17 @@ fn record_pools(status: &StatusSource) {
     let map = status.maps.current();
     let devices = map.view.devices().map(|device| device.id);
     let silent: Vec<_> = devices.filter(|device| !status.health.answers(*device)).collect();
-    for (id, pool) in &map.pools {
-        if map.datasources.values().any(|source| source.pool == *id) {
-            let parity = usize::from(pool.scheme.profile.code.parity());
-            let is_readable = pool.groups.iter().all(|group| {
-                group.acting.iter().filter(|device| silent.contains(device)).count() <= parity
-            });
-            gauge!(names::POOL_READABLE, "pool" => id.0.to_string()).set(f64::from(is_readable));
+    let sizes = DeviceSizes::new(&map.view, &status.health.usage());
+    for (id, pool) in map.used_pools() {
+        let parity = usize::from(pool.scheme.profile.code.parity());
+        let is_readable = pool.groups.iter().all(|group| {
+            group.acting.iter().filter(|device| silent.contains(device)).count() <= parity
+        });
+        gauge!(names::POOL_READABLE, "pool" => id.to_string()).set(f64::from(is_readable));
+        if let Some(room) = sizes.room(&map.view, pool.scheme) {
+            let capacity_bytes = sizes.capacity_bytes(&map.view, pool.scheme);
+            gauge!(names::POOL_ROOM, "pool" => id.to_string()).set(number(room.file_bytes));
+            gauge!(names::POOL_CAPACITY, "pool" => id.to_string()).set(number(capacity_bytes));
         }
     }
 }

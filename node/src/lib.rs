@@ -16,6 +16,7 @@
 
 pub mod admin_rpc;
 mod backup;
+mod bottlenecks;
 pub mod chunk_io;
 pub mod chunk_rpc;
 pub mod cli;

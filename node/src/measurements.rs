@@ -54,9 +54,20 @@ impl DeviceSizes {
         Self(view.devices().filter_map(reported).filter_map(size).collect())
     }
 
+    /// Returns the bytes that uploads can still write to a device, if it works and has reported.
+    pub(crate) fn upload_bytes(&self, device: DeviceId) -> Option<u64> {
+        self.0.get(&device)?.upload_bytes
+    }
+
+    /// Returns the bytes of files that would fit if the devices held no shards.
+    pub(crate) fn capacity_bytes(&self, view: &ClusterView, scheme: Scheme) -> u64 {
+        let capacity = |it: &Device| self.0.get(&it.id).map_or(0, |size| size.disk.capacity_bytes);
+        room(view, scheme, capacity).file_bytes
+    }
+
     /// Returns the room for uploads, or `None` if too few devices have reported to take one.
     pub(crate) fn room(&self, view: &ClusterView, scheme: Scheme) -> Option<Room> {
-        let upload_bytes = |device: &Device| self.0.get(&device.id)?.upload_bytes;
+        let upload_bytes = |device: &Device| self.upload_bytes(device.id);
         let if_all_were_empty = |device: &Device| upload_bytes(device).map_or(0, |_| u64::MAX);
         (room(view, scheme, if_all_were_empty).file_bytes > 0)
             .then(|| room(view, scheme, |device| upload_bytes(device).unwrap_or(0)))
@@ -83,6 +94,12 @@ impl Measurements {
         }
         let answers = map.datasources.keys().zip(join_all(asked).await);
         let totals = answers.filter_map(|(id, totals)| Some((*id, totals.ok()?.ok()?))).collect();
+        Self { devices, totals }
+    }
+
+    /// Returns the measurements as they would be if no datasource held anything.
+    pub(crate) fn without_contents(map: &ClusterMap, devices: DeviceSizes) -> Self {
+        let totals = map.datasources.keys().map(|id| (*id, GroupTotals::default())).collect();
         Self { devices, totals }
     }
 

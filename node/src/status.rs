@@ -14,6 +14,7 @@ mod margin;
 mod overlaps;
 mod parts;
 mod quotas;
+mod room;
 mod rows;
 mod scrub;
 mod stop_check;
@@ -23,6 +24,7 @@ mod waiting;
 mod webhooks;
 pub(crate) mod workers;
 pub(crate) mod working_voters;
+mod zones;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -34,7 +36,8 @@ use skep_api::service::bucket_findings;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::{BootNumber, ClusterId, GroupId, NodeId};
+use skep_placement::ids::{BootNumber, ClusterId, DatasourceId, GroupId, NodeId, PoolId};
+use skep_placement::pool_layout::choose;
 use skep_placement::profile::Profile;
 use skep_raft::consensus::VoterTargets;
 use skep_raft::handle::Metadata;
@@ -43,9 +46,11 @@ use skep_raft::wire::raft::v1::{Envelope, GroupStatusRequest, ReplicaStatus};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use crate::cluster_map::{ClusterMap, ClusterMaps};
+use crate::cluster_map::{ClusterMap, ClusterMaps, PoolMap};
 use crate::device_health::DeviceHealth;
+use crate::measurements::{DeviceSizes, Measurements};
 use crate::peers::NodePeers;
+use crate::workers::due_steps::next_scheme;
 pub use deleted::DeletedScans;
 pub use details::DetailsSource;
 use rows::{
@@ -164,6 +169,7 @@ impl StatusSource {
                     let group = status.groups.iter().find(|group| group.id == id.0);
                     row.inlined.stored_bytes *= group.map_or(1, |it| it.voters.len() as u64);
                     status.repair_queue += totals.repair_queue + totals.silent_chunks;
+                    status.harmless_chunks += totals.harmless_chunks;
                     silent_chunks += totals.silent_chunks;
                     status.unreadable_chunks += totals.unreadable_chunks;
                     status.below_profile += below_profile.chunks.max(totals.below_profile_chunks);
@@ -178,12 +184,15 @@ impl StatusSource {
         }
         self.deleted.add_to(&mut status, &self.metadata).await;
         status.disk = rows::disk_usage(&status.devices, status.awaiting_collection_bytes);
-        warn_about_chunks(&mut status, silent_chunks);
+        self.add_layout(&mut status, &map, &counted);
         crate::backup::offsite::status::add_to(&mut status, &self.metadata);
         status.growth = *self.growth.borrow();
         status.removed_nodes = rows::removed_nodes(&system);
         reports.into_iter().for_each(|report| report.add_to(&mut status));
         expiry::add_to(&mut status, self.now_seconds());
+        if !workers::is_parked(&status, &map) {
+            warn_about_chunks(&mut status, silent_chunks);
+        }
         waiting::add_to(&mut status, &map);
         workers::sum_up(&mut status, &map, &counted);
         voters::check(&mut status, &current, &VoterTargets::read(&system).unwrap_or_default());
@@ -197,7 +206,29 @@ impl StatusSource {
         status.settled &= status.full_redundancy;
         parts::advise(&mut status, &system);
         margin::add_to(&mut status, &current);
+        margin::allow_for_stops(&mut status, &current);
+        zones::add_to(&mut status, &map, &current);
         status
+    }
+
+    /// Adds the profiles that pools are about to take, and the room.
+    fn add_layout(
+        &self,
+        status: &mut ClusterStatus,
+        map: &ClusterMap,
+        counted: &BTreeMap<u64, DatasourceCounters>,
+    ) {
+        let measured = Measurements {
+            devices: DeviceSizes::new(&map.view, &self.health.usage()),
+            totals: counted.iter().map(|(id, it)| (DatasourceId(*id), it.totals)).collect(),
+        };
+        for (id, _) in map.used_pools() {
+            let next = next_scheme(map, &self.health, id, &measured.of_pool(map, id));
+            if let Some(row) = status.pools.iter_mut().find(|row| row.id == id.0) {
+                row.next_profile = next.map(|scheme| scheme.profile.to_string());
+            }
+        }
+        room::add_to(status, map, &measured);
     }
 
     /// Explains a datasource that does not answer. A faulty node cannot tell if it has a quorum.
@@ -253,11 +284,7 @@ impl StatusSource {
             status.scrubs.push(scrub::row(row.id, current));
             status.groups.push(row);
         }
-        status.pools = map
-            .pools
-            .iter()
-            .map(|(id, pool)| pool_row(id.0, pool.scheme.profile, pool.automatic, pool.count, pool))
-            .collect();
+        status.pools = map.pools.iter().map(|(id, pool)| pool_row(id.0, pool)).collect();
         let unprotected = status.pools.iter().filter(|pool| pool.code.ends_with("+0"));
         status.warnings.extend(unprotected.map(|pool| Warning::one_copy(pool.id)));
         let open = vec![meta::JobState::Queued, meta::JobState::Running];
@@ -300,12 +327,16 @@ impl StatusSource {
     }
 
     async fn counted(&self, map: &ClusterMap) -> BTreeMap<u64, DatasourceCounters> {
+        // Count against the profile that a pool gets after a change, unless it is too full.
+        let sizes = DeviceSizes::new(&map.view, &self.health.usage());
+        let empty = Measurements::without_contents(map, sizes);
+        let profile_of = |(id, pool): (PoolId, &PoolMap)| {
+            let next = || choose(&map.view, pool.state(), &empty.of_pool(map, id)).scheme;
+            (id, if pool.topology == map.topology { pool.scheme } else { next() }.profile)
+        };
+        let profiles: &BTreeMap<_, _> = &map.used_pools().map(profile_of).collect();
         let asked = map.datasources.iter().map(|(id, datasource)| async move {
-            // Count against the profile that an automatic pool is about to get.
-            let profile = map.pools.get(&datasource.pool).map(|pool| {
-                let is_due = pool.automatic && pool.topology != map.topology;
-                if is_due { map.view.auto_profile() } else { pool.scheme.profile }
-            });
+            let profile = profiles.get(&datasource.pool).copied();
             let counted = timeout(RESPONSE_TIMEOUT, self.count(map, GroupId::from(*id), profile))
                 .await
                 .ok()

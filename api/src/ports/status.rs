@@ -8,7 +8,7 @@ use super::{
     WarningKind, WorkerStatus,
 };
 use crate::ports::growth::StorageGrowth;
-use crate::ports::tolerance::FailureMargin;
+use crate::ports::tolerance::{FailureMargin, ZoneMargin};
 
 /// A node's readiness to serve requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
@@ -42,6 +42,8 @@ pub struct ClusterStatus {
     pub datasources: Vec<DatasourceStatus>,
     /// The number of chunks awaiting repair.
     pub repair_queue: u64,
+    /// The number of chunks in the repair queue that already survive all that their pool promises.
+    pub harmless_chunks: u64,
     /// The number of chunks in the repair queue that have too few shards to be read.
     pub unreadable_chunks: u64,
     /// The number of chunks stored with a weaker code than the current profile.
@@ -54,6 +56,11 @@ pub struct ClusterStatus {
     pub awaiting_collection_bytes: u64,
     /// The space that all devices take, by purpose.
     pub disk: DiskUsage,
+    /// The bytes of large files that still fit, in the pool that takes the fewest. It is `None`
+    /// while too few devices work to take an upload.
+    pub usable_bytes: Option<u64>,
+    /// The details of that room.
+    pub room: RoomStatus,
     /// The growth of the stored data, once the responding node has measured it for a day.
     pub growth: Option<StorageGrowth>,
     /// Logical bytes of permanently deleted entries that are kept until their history expires.
@@ -74,13 +81,15 @@ pub struct ClusterStatus {
     pub scrubs: Vec<ScrubStatus>,
     /// The progress of all moves and repairs, if there are any.
     pub progress: Option<ProgressStatus>,
-    /// True if every chunk is known to have all the shards of its profile on responding devices,
+    /// True if every chunk is known to have its profile's parity shards on responding devices,
     /// and every Raft group has all its voters, responding and intact.
     pub full_redundancy: bool,
     /// The further failures that both the contents and the metadata survive.
     pub can_fail: FailureMargin,
-    /// True if the redundancy is full, no data or vote has to move, and no node or device is
-    /// leaving.
+    /// The same for the loss of a whole zone, if the cluster has several named ones.
+    pub zone_can_fail: Option<ZoneMargin>,
+    /// True if the redundancy is full, no vote has to move, no node or device is leaving, and no
+    /// data has to move, except harmless chunks that wait for a full device.
     pub settled: bool,
     /// The off-site backups.
     pub backup: BackupStatus,
@@ -94,6 +103,24 @@ pub struct ClusterStatus {
     pub warning_kinds: Vec<WarningKind>,
     /// Commands that would free space. Unlike warnings, they need no action.
     pub advice: Vec<String>,
+}
+
+/// The room of the pool that takes the fewest further files.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, ToSchema)]
+pub struct RoomStatus {
+    /// The bytes of large files that would fit if the devices held no shards.
+    pub capacity_bytes: u64,
+    /// The usable bytes together with their parity, in the unit of `growth`.
+    pub with_parity_bytes: u64,
+    /// The names of the hardware in the lists below, as a phrase. It is `None` if the devices fill
+    /// up together.
+    pub limited_by: Option<String>,
+    /// The ids of the devices that fill up first, while others have room left.
+    pub limiting_devices: Vec<u64>,
+    /// The ids of such nodes.
+    pub limiting_nodes: Vec<u64>,
+    /// The names of such zones.
+    pub limiting_zones: Vec<String>,
 }
 
 /// The status of a node.
@@ -141,6 +168,10 @@ pub struct DeviceStatus {
     pub total_bytes: u64,
     /// The free space in the file system.
     pub free_bytes: u64,
+    /// The part of that which uploads may use. Devices on one file system each have a share.
+    pub room_bytes: u64,
+    /// A number that the devices of a node have in common if they are on one file system.
+    pub file_system: Option<u64>,
     /// The size of the stored shards. Shards of deleted files count until they are collected.
     pub live_bytes: u64,
     /// The space still taken by deleted shards, which compaction will free.
@@ -205,6 +236,12 @@ pub struct PoolStatus {
     pub domain: String,
     /// True if the code adapts to the number of nodes.
     pub automatic: bool,
+    /// True if a zone gets at most m shards of a chunk.
+    pub protects_zones: bool,
+    /// False for a pool of an earlier release, until its hardware grows or `skep rebalance` is run.
+    pub balanced: bool,
+    /// The profile that the pool is about to take, as `k+m/domain`.
+    pub next_profile: Option<String>,
     /// The number of placement groups.
     pub placement_groups: u32,
     /// The number of placement groups with fewer devices than shards.

@@ -46,6 +46,15 @@ pub struct FailureMargin {
     pub healthy: usize,
 }
 
+/// The answer to whether people keep reading and writing while any one zone is down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+pub struct ZoneMargin {
+    /// The answer at this moment.
+    pub now: bool,
+    /// The answer once everything responds, and all data has moved.
+    pub healthy: bool,
+}
+
 impl Tolerance {
     /// Estimates the tolerance of a cluster.
     #[must_use]

@@ -162,6 +162,19 @@ kinds! {
     DeviceFull device_full(advice) Fault "a device is full{advice}";
     AllDevicesFull all_devices_full() Critical "all devices are nearly full or out of service"
         next "add a disk with `skep device add`";
+    RoomShort room_short(bytes, hardware) Critical
+        "only {bytes} of files still fit; add a disk to {hardware}" after [AllDevicesFull];
+    SharedFileSystem shared_file_system(first, others) Remark "the device {first} shares its file \
+        system with {others}, so they fail together; keep one folder for each disk, and use `skep \
+        device remove` for the others";
+    StepVetoed step_vetoed(pool, profile, why, hardware) Remark "pool {pool} would survive more \
+        failures with the profile {profile}, but {why}; add a disk to {hardware}";
+    RebalanceNeeded rebalance_needed(pool, profile, needed, capacity) Remark "pool {pool} comes \
+        from an earlier release, and would survive more failures with the profile {profile}; `skep \
+        rebalance` moves its data, which then takes {needed} of {capacity}";
+    ProfileNeedsZone profile_needs_zone(pool, profile) Remark "pool {pool} does not survive the \
+        loss of a zone with the fixed profile {profile}; choose `auto` with `skep datasource \
+        set-profile`";
     RecordsLost records_lost() Fault
         "a device has lost records; until the scrub has found out which, remove no other device";
     OneCopy one_copy(pool) Remark "pool {pool} keeps one copy: files are lost if a device fails";

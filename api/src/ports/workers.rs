@@ -29,6 +29,8 @@ pub struct WorkerStatus {
     pub last_error: Option<String>,
     /// The age of the latest failure.
     pub last_error_seconds_ago: Option<u64>,
+    /// The version of the topology for which a whole pass has found no room for any queued item.
+    pub stalled_at_topology: Option<u64>,
     /// The progress of unfinished work whose size is known.
     pub progress: Option<ProgressStatus>,
 }
@@ -48,6 +50,7 @@ impl WorkerStatus {
             rate_per_second: report.rate_per_second,
             limit_per_second: report.limit_per_second,
             errors: report.errors,
+            stalled_at_topology: report.stalled_at_topology,
             last_error_seconds_ago: report.last_error.as_ref().map(|(_, age)| age.as_secs()),
             last_error: report.last_error.map(|(text, _)| text),
             progress,

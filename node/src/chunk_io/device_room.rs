@@ -21,5 +21,5 @@ pub(super) fn of_datasource(
         scheme = Profile { code, domain: FailureDomain::Device }.into();
     }
     let room = DeviceSizes::new(&map.view, &health.usage()).room(&map.view, scheme)?;
-    Some((room.file_bytes / u64::from(code.data())).saturating_mul(code.total().into()))
+    Some(scheme.stored_bytes(room.file_bytes))
 }

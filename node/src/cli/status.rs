@@ -164,6 +164,7 @@ fn show(status: &Value) {
         whole.text("answered_by")
     ));
     output::line(can_fail(&StatusRow(&status["can_fail"])) + data_folder_exception(status));
+    zone_can_fail(status).into_iter().chain([brief::room(status)]).for_each(output::line);
     if whole.flag("encrypted") {
         output::line("encrypted at rest");
     }
@@ -238,6 +239,17 @@ fn can_fail(margin: &StatusRow<'_>) -> String {
     format!("can fail without an outage: {answer}")
 }
 
+/// Says whether a zone can fail, if the cluster has several.
+fn zone_can_fail(status: &Value) -> Option<String> {
+    let margin = &status["zone_can_fail"];
+    let answer = match (margin["now"].as_bool()?, margin["healthy"].as_bool()?) {
+        (true, _) => "yes",
+        (false, true) => "not now (yes once everything is back, and all data has moved)",
+        (false, false) => "no",
+    };
+    Some(format!("a whole zone can fail: {answer}"))
+}
+
 /// Limits a margin of devices if some group needs each of its voters.
 fn data_folder_exception(status: &Value) -> &'static str {
     let margin = &status["can_fail"];
@@ -288,12 +300,13 @@ fn show_storage(status: &Value) {
             row.text("code"),
             row.text("domain"),
             kind.to_owned(),
+            row.text("protects_zones"),
             row.text("placement_groups"),
             row.text("incomplete"),
         ]
     });
     output::table(
-        &["id", "code", "domain", "profile", "placement groups", "incomplete"],
+        &["id", "code", "domain", "profile", "limit per zone", "placement groups", "incomplete"],
         pools,
         "no pool",
     );

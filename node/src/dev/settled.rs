@@ -1,14 +1,13 @@
 //! Checks whether a new cluster has settled: its voters and automatic pools match its size.
 
 use serde_json::Value;
-use skep_placement::profile::Profile;
 
 /// The minimum number of voters in a settled group, given enough nodes.
 const VOTERS: usize = 3;
 
-/// Describes the first thing that has not settled in a cluster of `nodes` nodes with `devices`
-/// devices each. Returns `None` once everything has.
-pub(super) fn first_unsettled(status: &[u8], nodes: usize, devices: usize) -> Option<String> {
+/// Describes the first thing that has not settled in a cluster of `nodes` nodes. Returns
+/// `None` once everything has.
+pub(super) fn first_unsettled(status: &[u8], nodes: usize) -> Option<String> {
     let Ok(status) = serde_json::from_slice::<Value>(status) else {
         return Some("its state cannot be read".to_owned());
     };
@@ -30,12 +29,8 @@ pub(super) fn first_unsettled(status: &[u8], nodes: usize, devices: usize) -> Op
     if rows("workers").any(moves_replicas) {
         return Some("its replicas are still moving".to_owned());
     }
-    let wanted = Profile::auto(nodes, devices);
-    let follows = |pool: &Value| {
-        pool["code"] == wanted.code.to_string() && pool["domain"] == wanted.domain.to_string()
-    };
-    let late = rows("pools").find(|pool| pool["automatic"] == true && !follows(pool));
-    late.map(|pool| format!("pool {} is not at {wanted} yet", shown(&pool["id"])))
+    let late = rows("pools").find(|pool| !pool["next_profile"].is_null())?;
+    Some(format!("pool {} is not at {} yet", shown(&late["id"]), shown(&late["next_profile"])))
 }
 
 /// Returns a reason to keep waiting until the placement includes the newly joined nodes.
@@ -63,19 +58,17 @@ mod tests {
             voters: voters.to_vec(),
             ..GroupStatus::default()
         };
-        let pool = |code: &str, domain: &str| PoolStatus {
+        let pool = |next: Option<&str>| PoolStatus {
             id: 1,
-            code: code.to_owned(),
-            domain: domain.to_owned(),
-            automatic: true,
+            next_profile: next.map(str::to_owned),
             ..PoolStatus::default()
         };
         let missing =
-            |status: &ClusterStatus| first_unsettled(&serde_json::to_vec(status).unwrap(), 3, 1);
+            |status: &ClusterStatus| first_unsettled(&serde_json::to_vec(status).unwrap(), 3);
         let mut status = ClusterStatus {
             nodes: vec![node(1, true), node(2, false)],
             groups: vec![group(&[1])],
-            pools: vec![pool("1+0", "device")],
+            pools: vec![pool(Some("2+1/node"))],
             ..ClusterStatus::default()
         };
         assert_eq!(missing(&status).as_deref(), Some("n2 is not reachable yet"));
@@ -86,8 +79,8 @@ mod tests {
         );
         status.groups = vec![group(&[1, 2, 3])];
         assert_eq!(missing(&status).as_deref(), Some("pool 1 is not at 2+1/node yet"));
-        status.pools = vec![pool("2+1", "node"), PoolStatus::default()];
+        status.pools = vec![pool(None), PoolStatus::default()];
         assert_eq!(missing(&status), None);
-        assert!(first_unsettled(b"no json", 1, 1).is_some());
+        assert!(first_unsettled(b"no json", 1).is_some());
     }
 }

@@ -88,7 +88,8 @@ impl<'a> LocalGroups<'a> {
         let map = self.status.maps.current();
         let mut needed = map.view.devices().filter(|device| device.state.keeps_places());
         map.is_scanned(totals)
-            && totals.damaged_chunks + totals.silent_chunks + totals.below_profile_chunks == 0
+            && totals.damaged_chunks + totals.silent_chunks == 0
+            && (totals.below_profile_chunks == 0 || totals.repair_queue == totals.harmless_chunks)
             && needed.all(|device| self.status.health.answers(device.id))
     }
 

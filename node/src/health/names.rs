@@ -12,6 +12,8 @@ pub(super) const DEVICE_SIZE: &str = "skep_device_size_bytes";
 pub(super) const DEVICE_ROOM: &str = "skep_device_room_bytes";
 pub(super) const DEVICE_STORED: &str = "skep_device_stored_bytes";
 pub(super) const POOL_READABLE: &str = "skep_pool_readable";
+pub(super) const POOL_ROOM: &str = "skep_pool_room_bytes";
+pub(super) const POOL_CAPACITY: &str = "skep_pool_capacity_bytes";
 pub(super) const GROUP_HAS_LEADER: &str = "skep_group_has_leader";
 pub(super) const GROUP_REDUNDANT: &str = "skep_group_full_redundancy";
 pub(super) const GROUP_REPAIR_QUEUE: &str = "skep_group_repair_queue_chunks";
@@ -40,6 +42,8 @@ pub(crate) fn describe() {
         POOL_READABLE,
         "0 if more of a pool's devices are down than it survives, else 1."
     );
+    describe_gauge!(POOL_ROOM, "Bytes of large files that still fit into a pool.");
+    describe_gauge!(POOL_CAPACITY, "Bytes of large files that would fit on empty devices.");
     describe_gauge!(
         GROUP_HAS_LEADER,
         "1 if this node reaches a group's leader and a majority of its voters, else 0."

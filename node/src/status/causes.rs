@@ -34,7 +34,7 @@ pub(crate) fn of_status(status: &ClusterStatus, now_seconds: u64) -> Vec<Warning
 /// Returns the causes in the order of their first faults, but a shortage of room last.
 pub(crate) fn of(faults: &[&Warning]) -> Vec<WarningCause> {
     use WarningKind::{
-        AllDevicesFull, DeviceNearlyFull, NoQuorum, NodeRemoved, NodeSilent, Unknown,
+        AllDevicesFull, DeviceNearlyFull, NoQuorum, NodeRemoved, NodeSilent, RoomShort, Unknown,
     };
     let is_present = |kind: &WarningKind| faults.iter().any(|fault| fault.kind == *kind);
     // No member answers a removed node, so it cannot judge the cluster.
@@ -53,7 +53,7 @@ pub(crate) fn of(faults: &[&Warning]) -> Vec<WarningCause> {
         let next_step = step.map(str::to_owned);
         causes.push(WarningCause { kind, warnings: vec![text.clone()], next_step });
     }
-    causes.sort_by_key(|cause| matches!(cause.kind, AllDevicesFull | DeviceNearlyFull));
+    causes.sort_by_key(|cause| matches!(cause.kind, AllDevicesFull | DeviceNearlyFull | RoomShort));
     causes
 }
 

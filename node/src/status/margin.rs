@@ -9,6 +9,8 @@ use skep_api::ports::{ClusterStatus, DeviceStatus, GroupStatus, PoolStatus, Warn
 use skep_placement::profile::Profile;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 
+use super::room::sharing_file_systems;
+use super::stop_check::reliable_voters;
 use super::working_voters::{STEADY_LAG_MS_MAX, Voters};
 
 /// The failure domains, smallest first.
@@ -25,7 +27,7 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
     let mut now = pools.iter().map(|pool| pool.now).min().flatten();
     if status.unreadable_chunks > 0 {
         now = None;
-    } else if status.below_profile > 0 {
+    } else if status.below_profile > 0 && status.repair_queue > status.harmless_chunks {
         // A chunk with a smaller code may have a single parity shard.
         now = now.min(Some(1));
     }
@@ -40,6 +42,20 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
     if healthy < of_shards && status.groups.iter().all(|group| group.voters.len() > 2) {
         status.warnings.push(Warning::voters_crowded(domain, of_shards, healthy));
     }
+    // Devices on one file system fail together, so each of them costs a parity shard.
+    let shared = sharing_file_systems(&status.devices);
+    if domain == "device"
+        && let Some(most) = shared.iter().map(Vec::len).max()
+    {
+        healthy /= most;
+        now = now.map(|devices| devices / most);
+        let warnings = shared.iter().filter_map(|group| {
+            let (first, others) = group.split_first()?;
+            let others: Vec<_> = others.iter().map(|device| device.label.as_str()).collect();
+            Some(Warning::shared_file_system(&first.label, others.join(", ")))
+        });
+        status.warnings.extend(warnings.filter(|_| of_shards > 0).collect::<Vec<_>>());
+    }
     if domain == "device" && healthy > 0 && status.nodes.len() == 1 {
         status.warnings.push(Warning::sole_replica());
     }
@@ -49,6 +65,16 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
             allow_for_uploads(status, &pool);
         }
     }
+}
+
+/// Lowers the margin to the voters on which `ok-to-stop` counts, so that the two never disagree.
+pub(super) fn allow_for_stops(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
+    let domain = &status.can_fail.domain;
+    let spares = status.groups.iter().filter(|_| domain != "device").map(|group| {
+        let reliable = reliable_voters(group.id, replicas);
+        spare_domains(status, group, domain, |node| reliable.contains(&node)).unwrap_or(0)
+    });
+    status.can_fail.now = spares.fold(status.can_fail.now, |now, spare| now.min(Some(spare)));
 }
 
 /// Lowers the margin to the number of failure domains that uploads to a pool can do without.
@@ -78,7 +104,7 @@ fn allow_for_uploads(status: &mut ClusterStatus, pool: &PoolStatus) {
 }
 
 /// Returns how many failure domains a group can lose, or `None` if it has no quorum.
-fn spare_domains(
+pub(super) fn spare_domains(
     status: &ClusterStatus,
     group: &GroupStatus,
     domain: &str,
@@ -157,6 +183,19 @@ mod tests {
         add_to(&mut status, &replicas);
         assert_eq!(status.can_fail.now, Some(2));
         assert_eq!(status.warnings, [Warning::sole_replica()]);
+    }
+
+    #[test]
+    fn folders_on_one_file_system_fail_together() {
+        for (file_systems, margin) in [([1, 2, 3, 4, 5], 2), ([1, 1, 2, 3, 4], 1), ([1; 5], 0)] {
+            let (mut status, replicas) = cluster("device", "a", 1);
+            let on = |(id, number)| DeviceStatus { file_system: Some(number), ..device(id, 1) };
+            status.devices = (1..).zip(file_systems).map(on).collect();
+            add_to(&mut status, &replicas);
+            assert_eq!((status.can_fail.now, status.can_fail.healthy), (Some(margin), margin));
+            let is_named = status.warnings.iter().any(|it| it.text.contains("fail together"));
+            assert_eq!(is_named, margin < 2);
+        }
     }
 
     #[test]

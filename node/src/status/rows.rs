@@ -6,7 +6,6 @@ use skep_api::ports::{
 };
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::chunk::PgCount;
 use skep_placement::ids::{DatasourceId, RecordId};
 use skep_placement::profile::{Code, Profile};
 use skep_raft::wire::raft::v1::{ElectionReason, ReplicaStatus};
@@ -109,6 +108,8 @@ pub(super) fn device_row(
         state: state.into(),
         total_bytes: usage.total_bytes,
         free_bytes: usage.free_bytes,
+        room_bytes: 0,
+        file_system: usage.file_system,
         live_bytes: usage.live_bytes,
         reclaimable_bytes: usage.reclaimable_bytes,
         allocated_bytes: usage.allocated_bytes,
@@ -262,21 +263,19 @@ pub(super) fn counted_row(row: DatasourceStatus, totals: &meta::GroupTotals) -> 
     }
 }
 
-pub(super) fn pool_row(
-    id: u64,
-    profile: Profile,
-    automatic: bool,
-    count: PgCount,
-    pool: &crate::cluster_map::PoolMap,
-) -> PoolStatus {
+pub(super) fn pool_row(id: u64, pool: &crate::cluster_map::PoolMap) -> PoolStatus {
+    let profile = pool.scheme.profile;
     let total = usize::from(profile.code.total());
     let incomplete = pool.groups.iter().filter(|group| group.acting.len() < total).count();
     PoolStatus {
         id,
         code: profile.code.to_string(),
         domain: profile.domain.to_string(),
-        automatic,
-        placement_groups: count.get(),
+        automatic: pool.automatic,
+        protects_zones: pool.scheme.protects_zones,
+        balanced: pool.balanced,
+        next_profile: None,
+        placement_groups: pool.count.get(),
         incomplete: u32::try_from(incomplete).unwrap_or(u32::MAX),
     }
 }

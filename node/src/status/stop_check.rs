@@ -1,5 +1,7 @@
 //! Checks whether every group keeps its quorum while a node is stopped.
 
+use std::collections::BTreeSet;
+
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{NodeRecord, NodeState};
@@ -51,12 +53,9 @@ fn obstacle(replicas: &[ReplicaStatus], node: NodeId) -> Option<&'static str> {
     if leader.joint || leader.unsettled {
         return Some("is changing its voters; wait for that");
     }
-    // A new leader does not know yet how far a voter is behind that has not answered it.
-    let is_heard = |voter: u64| lag_of(leader, voter).is_some_and(|lag| lag.heard);
-    let staying = voter_nodes(leader).filter(|voter| *voter != node.0 && is_heard(*voter));
-    // This is asked once, before a step that relies on it, so it allows less lag than the status.
-    let left = Voters::of_group(leader.group, staying, replicas, VOTER_LAG_MS_MAX);
-    if left.working() * 2 > leader.voters.len() {
+    let mut staying = reliable_voters(leader.group, replicas);
+    staying.remove(&node.0);
+    if staying.len() * 2 > leader.voters.len() {
         None
     } else if leader.voters.len() < 3 {
         Some("would lose its quorum, because it has fewer than three voters")
@@ -65,8 +64,23 @@ fn obstacle(replicas: &[ReplicaStatus], node: NodeId) -> Option<&'static str> {
     }
 }
 
+/// Returns the nodes on whose votes a group can count if another node stops now. There are none
+/// while it has no leader, or changes its voters.
+pub(super) fn reliable_voters(group: u64, replicas: &[ReplicaStatus]) -> BTreeSet<u64> {
+    let leader = leader_among(replicas.iter().filter(|replica| replica.group == group));
+    let Some(leader) = leader.filter(|it| !it.joint && !it.unsettled) else {
+        return BTreeSet::new();
+    };
+    // A new leader does not know yet how far a voter is behind that has not answered it.
+    let is_heard = |voter: &u64| lag_of(leader, *voter).is_some_and(|lag| lag.heard);
+    let heard = || voter_nodes(leader).filter(is_heard);
+    let voters = Voters::of_group(group, heard(), replicas, VOTER_LAG_MS_MAX);
+    heard().filter(|node| voters.works(*node)).collect()
+}
+
 #[cfg(test)]
 mod tests {
+    use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus};
     use skep_raft::wire::raft::v1::{MemberLag, MemberNode};
 
     use super::*;
@@ -102,6 +116,19 @@ mod tests {
             fault(&mut five);
             assert_eq!([1, 2, 3, 4].map(|node| may_stop(&three, node)), [false, false, true, true]);
             assert!(may_stop(&five, 1));
+        }
+        let mut waiting = group(3);
+        waiting[0].lags[2].heard = false;
+        for (replicas, margin) in [(group(3), 1), (waiting, 0)] {
+            let node = |id| NodeStatus { id, ..NodeStatus::default() };
+            let mut status = ClusterStatus {
+                nodes: (1..=3).map(node).collect(),
+                groups: vec![GroupStatus { voters: vec![1, 2, 3], ..GroupStatus::default() }],
+                ..ClusterStatus::default()
+            };
+            status.can_fail.now = Some(1);
+            crate::status::margin::allow_for_stops(&mut status, &replicas);
+            assert_eq!((status.can_fail.now, may_stop(&replicas, 1)), (Some(margin), margin == 1));
         }
         let mut changing = group(5);
         assert!(!may_stop(&changing[1..], 2), "there is no leader");

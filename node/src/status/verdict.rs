@@ -1,6 +1,7 @@
 //! Judges a status, with the exit codes of a Nagios plugin. It reads JSON, because the command
 //! line may ask a node of another release.
 
+use indicatif::HumanBytes;
 use serde_json::Value;
 use skep_api::ports::{Warning, WarningKind, WarningSeverity};
 
@@ -57,6 +58,13 @@ fn add_measured_faults(faults: &mut Vec<Warning>, status: &Value, now_seconds: u
     if !rows(status, "devices").iter().any(is_usable) {
         faults.push(Warning::all_devices_full());
     }
+    let capacity = status["room"]["capacity_bytes"].as_u64().unwrap_or(0);
+    if let Some(usable) = status["usable_bytes"].as_u64()
+        && usable < capacity / 100 * DEVICE_FREE_PERCENT_MIN
+    {
+        let hardware = status["room"]["limited_by"].as_str().unwrap_or("each node");
+        faults.push(Warning::room_short(HumanBytes(usable), hardware));
+    }
     for setup in rows(status, "setups") {
         let is_below = |field: &str, least: u64| setup[field].as_u64().is_some_and(|it| it < least);
         let node = &setup["node"];
@@ -98,6 +106,7 @@ mod tests {
         let device = json!({"state": "active", "free_bytes": 500, "total_bytes": 1_000});
         json!({
             "full_redundancy": true, "unreadable_chunks": 0, "can_fail": {"now": 0},
+            "usable_bytes": 500, "room": {"capacity_bytes": 1_000},
             "datasources": [{"available": true}], "devices": [device, device], "warnings": [],
             "setups": [{"https_certificate_expires_at": null, "data_folder_room_bytes": null}],
         })
@@ -111,10 +120,11 @@ mod tests {
 
     #[test]
     fn each_kind_has_its_severity_whatever_its_words() {
-        let remarks = "data_folder_on_zfs two_voters voters_crowded sole_replica one_copy \
+        let remarks = "data_folder_on_zfs two_voters voters_crowded sole_replica \
+            shared_file_system step_vetoed rebalance_needed profile_needs_zone one_copy \
             repair_queued quota_used_up quotas_omitted workspaces_overlap overlaps_omitted";
         let critical = "log_gone data_folder_full https_certificate_due datasource_unavailable \
-            all_devices_full files_unreadable too_many_failures";
+            all_devices_full room_short files_unreadable too_many_failures";
         for text in ["reworded".to_owned(), Warning::one_copy(1).text, Warning::log_gone().text] {
             for (state, expected) in [("ok", remarks), ("critical", critical)] {
                 let names = WarningKind::ALL.iter().map(|kind| kind.name());
@@ -139,6 +149,7 @@ mod tests {
             ("/devices/0/free_bytes", json!(49), "warning"),
             ("/devices", json!([{"state": "full"}, {"state": "failed"}]), "critical"),
             ("/datasources/0/available", json!(false), "critical"),
+            ("/usable_bytes", json!(49), "critical"),
             ("/unreadable_chunks", json!(1), "critical"),
             ("/can_fail/now", Value::Null, "critical"),
             ("/setups/0/https_certificate_expires_at", json!(86_400), "critical"),

@@ -17,7 +17,7 @@ pub(super) fn add_to(status: &mut ClusterStatus, map: &ClusterMap) {
             && worker.rate_per_second == 0
             && worker.last_error.as_deref() == Some(LACKS_ROOM)
     };
-    if status.workers.iter().any(lacks_room) {
+    if status.repair_queue > status.harmless_chunks && status.workers.iter().any(lacks_room) {
         status.warnings.push(Warning::repair_lacks_room());
     }
 }

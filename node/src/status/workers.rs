@@ -75,6 +75,16 @@ impl StatusSource {
     }
 }
 
+/// Returns true if all queued chunks are harmless, and wait only for room on full devices.
+pub(super) fn is_parked(status: &ClusterStatus, map: &ClusterMap) -> bool {
+    let movers = status.workers.iter().filter(|it| it.name == WorkerName::Move.as_str());
+    let mut waiting = movers.filter(|worker| worker.queue > 0).peekable();
+    status.repair_queue > 0
+        && status.repair_queue == status.harmless_chunks
+        && waiting.peek().is_some()
+        && waiting.all(|worker| worker.stalled_at_topology >= Some(map.topology))
+}
+
 /// Computes the progress, `full_redundancy` and `settled` from the rest of the status.
 pub(super) fn sum_up(
     status: &mut ClusterStatus,
@@ -95,13 +105,14 @@ pub(super) fn sum_up(
     };
     status.full_redundancy = !counted.is_empty()
         && map.datasources.keys().all(|id| counted.get(&id.0).is_some_and(is_whole))
-        && status.below_profile == 0
+        && (status.below_profile == 0 || status.repair_queue == status.harmless_chunks)
         && !status.devices.iter().any(is_missed);
     let moves_replicas =
         |worker: &WorkerStatus| worker.name == WorkerName::Membership.as_str() && worker.queue > 0;
     status.settled = status.full_redundancy
         && !status.workers.iter().any(moves_replicas)
-        && status.repair_queue == 0
+        && (status.repair_queue == 0 || is_parked(status, map))
+        && status.pools.iter().all(|pool| pool.next_profile.is_none())
         && status.nodes.iter().all(|node| node.state != LEAVING)
         && status.devices.iter().all(|device| device.state != LEAVING);
     status.progress = ProgressStatus::of_cluster(&status.workers).filter(|_| !status.settled);

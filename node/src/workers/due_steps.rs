@@ -7,10 +7,9 @@
 use std::time::Duration;
 
 use skep_metadata::level::Level;
-use skep_metadata::wire::meta::v1::GroupTotals;
 use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::PoolId;
-use skep_placement::pool_layout::{Scheme, due_scheme};
+use skep_placement::pool_layout::{Scheme, Usage, choose, due_scheme};
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
@@ -41,40 +40,46 @@ impl DueSteps {
         if map.topology != self.topology {
             *self = Self { topology: map.topology, ..Self::default() };
         }
-        if self.looked_at.is_some_and(|at| at.elapsed() < self.pause) || !may_step(map, health) {
+        if self.looked_at.is_some_and(|at| at.elapsed() < self.pause) || map.level < Level::FIVE {
             return None;
         }
         self.looked_at = Some(Instant::now());
         self.pause = (self.pause * 2).clamp(FIRST_PAUSE, PAUSE_MAX);
         // Most clusters would take no step even if they were empty, and need no queries.
-        let empty = Measurements {
-            devices: DeviceSizes::new(&map.view, &health.usage()),
-            totals: map.datasources.keys().map(|id| (*id, GroupTotals::default())).collect(),
-        };
-        due_pools(map, &empty).next()?;
+        let empty =
+            Measurements::without_contents(map, DeviceSizes::new(&map.view, &health.usage()));
+        due_pools(map, health, &empty).next()?;
         let measured = Measurements::gather(metadata, map, empty.devices).await;
         let is_at_rest = measured
             .totals
             .values()
             .all(|totals| map.is_scanned(totals) && totals.repair_queue == totals.harmless_chunks);
-        due_pools(map, &measured).find(|(id, _)| is_at_rest || map.pools[id].balanced)
+        due_pools(map, health, &measured).find(|(id, _)| is_at_rest || map.pools[id].balanced)
     }
 }
 
-/// Returns true if a pool may begin a move that no change of hardware has asked for.
-pub(crate) fn may_step(map: &ClusterMap, health: &DeviceHealth) -> bool {
+/// Returns the scheme that a pool is about to take, if that is another than it has.
+pub(crate) fn next_scheme(
+    map: &ClusterMap,
+    health: &DeviceHealth,
+    id: PoolId,
+    usage: &Usage,
+) -> Option<Scheme> {
+    let pool = map.pools.get(&id)?;
+    if pool.topology != map.topology {
+        return Some(choose(&map.view, pool.state(), usage).scheme).filter(|it| *it != pool.scheme);
+    }
     let mut present = map.view.devices().filter(|device| device.state != DeviceState::Lost);
-    map.level >= Level::FIVE
-        && present.all(|device| device.state != DeviceState::Out && health.answers(device.id))
+    let may_step = map.level >= Level::FIVE
+        && present.all(|device| device.state != DeviceState::Out && health.answers(device.id));
+    may_step.then(|| due_scheme(&map.view, pool.state(), usage))?
 }
 
-/// Returns each pool in use that should take another scheme, with that scheme.
-pub(crate) fn due_pools(
+fn due_pools(
     map: &ClusterMap,
+    health: &DeviceHealth,
     measured: &Measurements,
 ) -> impl Iterator<Item = (PoolId, Scheme)> {
-    let is_used = |id: PoolId| map.datasources.values().any(|datasource| datasource.pool == id);
-    map.pools.iter().filter(move |(id, _)| is_used(**id)).filter_map(|(id, pool)| {
-        Some((*id, due_scheme(&map.view, pool.state(), &measured.of_pool(map, *id))?))
-    })
+    let next = |(id, _)| Some((id, next_scheme(map, health, id, &measured.of_pool(map, id))?));
+    map.used_pools().filter_map(next)
 }

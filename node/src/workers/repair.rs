@@ -103,6 +103,8 @@ impl RepairWorker {
             // Report why chunks are waiting only if the pass finished no chunk at all, and only if
             // the reason has changed, or an error has taken its place in the report.
             let waiting = waiting.filter(|_| first_done_at.is_none() && error.is_none());
+            let scanned = led.values().map(|totals| totals.scanned_topology).min();
+            self.worker.set_stalled(scanned.filter(|_| waiting.as_deref() == Some(LACKS_ROOM)));
             let is_new = waiting != waited_for;
             waited_for.clone_from(&waiting);
             if let Some(reason) = error.or_else(|| waiting.filter(|_| is_new)) {

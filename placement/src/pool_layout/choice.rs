@@ -101,8 +101,7 @@ pub fn due_scheme(view: &ClusterView, pool: PoolState, usage: &Usage) -> Option<
     if pool.balanced || choose(view, pool, usage).scheme != pool.scheme {
         return (wanted != pool.scheme).then_some(wanted);
     }
-    let protects = wanted.profile.code.parity() > pool.scheme.profile.code.parity()
-        || (wanted.protects_zones && !pool.scheme.survives_zone(view));
+    let protects = wanted.protects_more_than(pool.scheme, view);
     let fill = usage.fill(view, wanted)?;
     (protects && fill.permille() <= UNASKED_FILL_PERMILLE_MAX).then_some(wanted)
 }

@@ -39,8 +39,21 @@ impl Scheme {
         self.protects_zones || zones.values().all(|domains| domains.len() <= parity)
     }
 
+    /// Returns true if this scheme survives a failure that `other` does not.
+    pub fn protects_more_than(self, other: Self, view: &ClusterView) -> bool {
+        self.profile.code.parity() > other.profile.code.parity()
+            || self.profile.domain > other.profile.domain
+            || (self.protects_zones && !other.survives_zone(view))
+    }
+
+    /// Returns the bytes of the shards of large files with this size.
+    pub fn stored_bytes(self, file_bytes: u64) -> u64 {
+        let code = self.profile.code;
+        (file_bytes / u64::from(code.data())).saturating_mul(code.total().into())
+    }
+
     /// Returns this scheme with a limit per zone, if the named zones can hold a chunk within it.
-    pub(super) fn protected(self, view: &ClusterView) -> Option<Self> {
+    pub fn protected(self, view: &ClusterView) -> Option<Self> {
         let Profile { code, domain } = self.profile;
         let zones = named_zones(view);
         let places: usize = zones.values().map(|nodes| nodes.len().min(code.parity().into())).sum();

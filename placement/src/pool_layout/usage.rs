@@ -78,7 +78,9 @@ impl Usage {
 
     pub(super) fn capacities<'a>(&self, view: &'a ClusterView, scheme: Scheme) -> Capacities<'a> {
         Capacities::of(view.members(), scheme, |device| {
-            self.disks.get(&device.id).map_or_else(|| weight_bytes(device), |disk| disk.capacity_bytes)
+            self.disks
+                .get(&device.id)
+                .map_or_else(|| weight_bytes(device), |disk| disk.capacity_bytes)
         })
     }
 }

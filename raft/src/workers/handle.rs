@@ -38,6 +38,7 @@ struct WorkerFacts {
     transfers: RecentTransfers,
     errors: u64,
     last_error: Option<(String, Instant)>,
+    stalled_at_topology: Option<u64>,
 }
 
 /// A guard that shows a worker as running until it is dropped.
@@ -174,6 +175,11 @@ impl WorkerHandle {
         facts.transfers.current(Instant::now())
     }
 
+    /// Reports that a whole pass has found no room for any item under a topology, or ends that.
+    pub fn set_stalled(&self, topology: Option<u64>) {
+        self.facts().stalled_at_topology = topology;
+    }
+
     /// Reports a failure. The caller still has to log it.
     pub fn failed(&self, error: impl Display) {
         let text = error.to_string().chars().take(ERROR_CHARACTERS_MAX).collect();
@@ -203,6 +209,7 @@ impl WorkerHandle {
             limit_per_second: Some(self.limit(facts.settings)).filter(|limit| *limit > 0),
             errors: facts.errors,
             last_error: facts.last_error.clone().map(|(text, at)| (text, now - at)),
+            stalled_at_topology: facts.stalled_at_topology,
             progress: facts.progress,
         }
     }

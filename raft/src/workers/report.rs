@@ -23,6 +23,8 @@ pub struct WorkerReport {
     pub errors: u64,
     /// The latest failure and its age.
     pub last_error: Option<(String, Duration)>,
+    /// The version of the topology for which a whole pass has found no room for any queued item.
+    pub stalled_at_topology: Option<u64>,
     /// The progress of the current or most recent work.
     pub progress: Progress,
 }

@@ -6,14 +6,14 @@ use indicatif::HumanDuration;
 use serde_json::Value;
 use skep_api::ports::Warning;
 
-use super::{StatusRow, can_fail, data_folder_exception};
+use super::{StatusRow, can_fail, data_folder_exception, zone_can_fail};
 use crate::cli::output;
 use crate::status::causes;
 use crate::status::verdict::{StatusVerdict, rows};
 
 const SCREEN_COLUMNS: usize = 80;
 /// The rows that the other lines and a prompt leave of a screen of 24.
-const CAUSE_ROWS_MAX: usize = 14;
+const CAUSE_ROWS_MAX: usize = 13;
 
 /// Returns the lines to print.
 pub(super) fn lines(status: &Value, now_seconds: u64) -> Vec<String> {
@@ -28,8 +28,9 @@ pub(super) fn lines(status: &Value, now_seconds: u64) -> Vec<String> {
         room(status),
         redundancy(&StatusRow(status)),
         can_fail(&StatusRow(&status["can_fail"])) + data_folder_exception(status),
-        backup(&status["backup"], now_seconds),
     ]);
+    lines.extend(zone_can_fail(status));
+    lines.push(backup(&status["backup"], now_seconds));
     lines
 }
 
@@ -56,20 +57,20 @@ fn screen_rows(lines: &[String]) -> usize {
     lines.iter().map(|line| line.chars().count().div_ceil(SCREEN_COLUMNS).max(1)).sum()
 }
 
-fn room(status: &Value) -> String {
-    let sum = |field: &str| {
-        let devices = rows(status, "devices").iter();
-        let serving = devices.filter(|row| row["state"] == "active" || row["state"] == "full");
-        output::bytes(serving.map(|row| StatusRow(row).number(field)).fold(0, u64::saturating_add))
+pub(super) fn room(status: &Value) -> String {
+    let Some(usable) = status["usable_bytes"].as_u64().map(output::bytes) else {
+        return "room: unknown; too few devices work, or the node runs an older release".to_owned();
     };
-    let free = sum("free_bytes");
-    format!("room: {free} of {} free on working devices, before parity", sum("total_bytes"))
+    let room = StatusRow(&status["room"]);
+    let limit = room.0["limited_by"].as_str().map(|names| format!("; limited by {names}"));
+    let limit = limit.unwrap_or_default().replace(char::is_control, "?");
+    format!("room: {usable} of files still fit, of {}{limit}", room.bytes("capacity_bytes"))
 }
 
 fn redundancy(whole: &StatusRow<'_>) -> String {
     let state = if whole.flag("full_redundancy") { "full" } else { "reduced" };
     match whole.number("repair_queue") {
-        0 => format!("redundancy: {state}"),
+        chunks if chunks == 0 || whole.flag("settled") => format!("redundancy: {state}"),
         chunks => format!("redundancy: {state}; chunks to repair or move: {chunks}"),
     }
 }
@@ -98,6 +99,8 @@ mod tests {
             "can_fail": {"domain": "node", "now": 0, "healthy": 1},
             "full_redundancy": false,
             "repair_queue": 7,
+            "usable_bytes": 1024,
+            "room": {"capacity_bytes": 2048, "limited_by": "node n2"},
             "backup": {"last_success_at": 100},
             "warnings": ["node 3 (n3) does not answer", "7 chunks wait for repair or a move"],
             "warning_kinds": ["node_silent", "repair_queued"],
@@ -111,7 +114,7 @@ mod tests {
             "- node 3 (n3) does not answer",
             "  next: start the node; if it is gone for good, run `skep node replace NAME`",
             "",
-            "room: 1.0 KiB of 2.0 KiB free on working devices, before parity",
+            "room: 1.0 KiB of files still fit, of 2.0 KiB; limited by node n2",
             "redundancy: reduced; chunks to repair or move: 7",
             "can fail without an outage: nothing (1 node once everything is back and repaired)",
             "last good off-site backup: 5 hours ago; no schedule",
