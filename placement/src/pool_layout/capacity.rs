@@ -151,7 +151,7 @@ impl<'a> Capacities<'a> {
             let part =
                 allowed.map_or(WHOLE, |allowed| (allowed * WHOLE / usable.max(1)).min(WHOLE));
             for room in domains.values_mut() {
-                *room -= depth.min(*room) * part / WHOLE;
+                *room -= (depth.min(*room) * part).div_ceil(WHOLE);
             }
         }
         depth * u128::from(scheme.profile.code.data())
@@ -188,9 +188,16 @@ mod tests {
     use super::*;
     use crate::testing::zoned;
 
+    /// Returns the room in GiB, to the nearest.
     fn room_of(zones: &[&[u32]], profile: &str, protects_zones: bool) -> Room {
         let scheme = Scheme { profile: profile.parse().unwrap(), protects_zones };
-        room(&zoned(zones), scheme, |device| device.weight.into())
+        let room = room(&zoned(zones), scheme, |device| u64::from(device.weight) << 30);
+        let gib = |bytes: u64| (bytes + (1 << 29)) >> 30;
+        Room {
+            file_bytes: gib(room.file_bytes),
+            scheme_file_bytes: gib(room.scheme_file_bytes),
+            ..room
+        }
     }
 
     #[test]

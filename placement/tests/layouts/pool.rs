@@ -11,7 +11,7 @@ use skep_placement::pool_layout::{Contents, PoolState, Usage, choose, next_sets,
 
 use super::optimum::{self, serving};
 
-const POOL: PoolId = PoolId(1);
+pub(crate) const POOL: PoolId = PoolId(1);
 const SETS: f64 = 1_024.0;
 /// The chunks of each placement group in a full cluster.
 const CHUNKS_PER_SET: f64 = 60.0;

@@ -1,8 +1,16 @@
 <script lang="ts">
-  import { formatBytes, plural } from '../../core/format';
+  import { formatBytes, formatList, plural } from '../../core/format';
   import { t } from '../../language/language';
   import Level from '../../ui/Level.svelte';
-  import { countOf, isUnreachable, spaceOf, sum, type Overview } from './cluster';
+  import {
+    countOf,
+    isUnreachable,
+    limitsOf,
+    queuedOf,
+    spaceOf,
+    sum,
+    type Overview,
+  } from './cluster';
   import Forecast from './Forecast.svelte';
   import Progress from './Progress.svelte';
   import Transfers from './Transfers.svelte';
@@ -13,6 +21,11 @@
   const margin = $derived(status.can_fail);
   const space = $derived(spaceOf(status.devices));
   const foreign = $derived(space.total - space.free - status.disk.total_bytes);
+  const queued = $derived(queuedOf(status));
+  const zones = $derived(status.zone_can_fail);
+  const usable = $derived(status.usable_bytes);
+  const used = $derived(usable == null ? 0 : 1 - usable / (status.room.capacity_bytes || 1));
+  const limits = $derived(usable == null ? [] : limitsOf(status));
   const isWaiting = $derived(status.devices.some(isUnreachable));
 </script>
 
@@ -20,13 +33,13 @@
   <section class="panel" aria-label={t`Repair`}>
     <h2><a href="/admin/placement">{t`Repair and rebalancing`}</a></h2>
     {#if status.progress}<Progress progress={status.progress} />{:else}<p class="big">
-        {#if status.repair_queue}{t`${plural(status.repair_queue, 'chunk')} to repair`}{:else}{t`Nothing queued`}{/if}
+        {#if queued}{t`${plural(queued, 'chunk')} to repair`}{:else}{t`Nothing queued`}{/if}
       </p>{/if}
     <Transfers {status} />
     <p class="small soft">
       {#if isWaiting}{t`Skep waits for offline hardware to return.`}
         <a class="textlink" href="/admin/nodes">{t`Declare it lost to rebuild its data now.`}</a>
-      {:else if status.repair_queue}{t`The most endangered chunks are repaired first.`}
+      {:else if queued}{t`The most endangered chunks are repaired first.`}
       {:else if status.progress}{t`Data is moving to where it now belongs.`}
       {:else}{t`Skep rebuilds missing or damaged data by itself when it finds any.`}{/if}
     </p>
@@ -36,10 +49,15 @@
     <p class={['big', { 'is-bad': !margin?.now }]}>
       {!margin?.now
         ? t`Nothing`
-        : status.repair_queue
+        : queued
           ? t`At most ${countOf(margin.now, margin.domain)}`
           : countOf(margin.now, margin.domain)}
     </p>
+    {#if zones}<p class={['strong', { 'is-bad': !zones.now }]}>
+        {#if zones.now}{t`Any one zone can fail.`}
+        {:else if zones.healthy}{t`A whole zone can fail once everything is back and all data has moved.`}
+        {:else}{t`The cluster doesn’t survive the loss of a whole zone.`}{/if}
+      </p>{/if}
     <p class="small soft">
       {#if margin?.healthy && margin.now !== margin.healthy}{t`${countOf(
           margin.healthy,
@@ -53,9 +71,13 @@
   <section class="panel" aria-label={t`Capacity`}>
     <h2>{t`Capacity`}</h2>
     <p class="big">
-      {t`${formatBytes(space.free)} free`} <small>{t`of ${formatBytes(space.total)}`}</small>
+      {#if usable == null}{t`Unknown`}{:else}{t`${formatBytes(usable)} free`}
+        <small>{t`of ${formatBytes(status.room.capacity_bytes)} for files`}</small>{/if}
     </p>
-    <Level value={space.share} label={t`Used disk space`} bad={space.share > 0.9} />
+    <Level value={used} label={t`Used disk space`} bad={used > 0.9} />
+    {#if limits.length}<p class="small">
+        {t`These fill up first, so new disks belong there: ${formatList(limits)}.`}
+      </p>{/if}
     <p class="small soft">
       {t`${formatBytes(sum(status.datasources, (row) => row.logical_bytes))} of files take ${formatBytes(
         status.disk.total_bytes,

@@ -69,6 +69,16 @@ export function deviceName(status: Status, id: number) {
   return device ? t`Device ${id} of node ${nameOf(status, device.node)}` : t`Lost device ${id}`;
 }
 
+/** Names the hardware that limits the room. */
+export const limitsOf = (status: Status) => [
+  ...status.room.limiting_zones.map((zone) => t`Zone ${zone}`),
+  ...status.room.limiting_nodes.map((id) => nameOf(status, id)),
+  ...status.room.limiting_devices.map((id) => deviceName(status, id)),
+];
+
+/** Counts the chunks that need work. Those in a settled cluster only wait for a full disk. */
+export const queuedOf = (status: Status) => (status.settled ? 0 : status.repair_queue);
+
 export const sum = <T>(rows: T[], value: (row: T) => number) =>
   rows.reduce((total, row) => total + value(row), 0);
 

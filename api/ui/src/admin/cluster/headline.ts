@@ -2,7 +2,15 @@
 
 import { formatList, plural } from '../../core/format';
 import { t } from '../../language/language';
-import { causesOf, isLeaving, nameOf, offlineSince, stateOf, type Overview } from './cluster';
+import {
+  causesOf,
+  isLeaving,
+  nameOf,
+  offlineSince,
+  queuedOf,
+  stateOf,
+  type Overview,
+} from './cluster';
 
 export function headlineOf(overview: Overview): {
   tone: 'good' | 'warn' | 'bad';
@@ -42,7 +50,7 @@ export function headlineOf(overview: Overview): {
   }
   if (status.datasources.some(({ available }) => !available))
     return { tone: 'bad', title: t`A datasource doesn’t respond.` };
-  if (status.repair_queue) return { tone: 'warn', title: t`The cluster is repairing itself.` };
+  if (queuedOf(status)) return { tone: 'warn', title: t`The cluster is repairing itself.` };
   if (causes.length)
     return {
       tone: 'warn',

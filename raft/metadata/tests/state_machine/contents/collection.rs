@@ -398,6 +398,20 @@ fn misplaced_and_under_protected_chunks_are_queued() {
     group.check();
 }
 
+#[test]
+fn a_queued_chunk_counts_as_harmless_only_while_it_is_whole_and_freshly_assessed() {
+    let mut group = Group::datasource_at(skep_metadata::level::Level::FIVE);
+    let waiting =
+        |number| StoredChunk { away: 1, harmless: true, ..stored(number, 900, number, 900) };
+    group.put_chunks("/a", &[waiting(1)]).unwrap();
+    group.put_chunks("/b", &[StoredChunk { missing: 1, ..waiting(2) }]).unwrap();
+    let scan = skep_metadata::wire::meta::v1::BeginScan { topology: 7 };
+    group.content(What::BeginScan(scan)).unwrap();
+    group.put_chunks("/c", &[waiting(3)]).unwrap();
+    assert_eq!((totals(&group).repair_queue, totals(&group).harmless_chunks), (3, 1));
+    group.check();
+}
+
 /// `status` reports usage per storage class, so every byte must be attributed to a class.
 #[test]
 fn totals_tell_inline_copies_and_coded_chunks_apart() {

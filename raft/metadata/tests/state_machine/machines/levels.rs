@@ -19,7 +19,7 @@ fn level(group: &Group) -> Level {
     Level::of(&*group.store.snapshot()).unwrap()
 }
 
-fn boot(group: &mut Group, node: u64, version: &str) -> Result<Done, Rejection> {
+pub(crate) fn boot(group: &mut Group, node: u64, version: &str) -> Result<Done, Rejection> {
     let boot = RegisterBoot {
         node,
         boot: group.index + 1,

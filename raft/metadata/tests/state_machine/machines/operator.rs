@@ -229,3 +229,59 @@ fn a_device_is_replaced_once_and_atomically() {
     let [old, new] = [4, 5].map(|id| group.view().device(DeviceId(id)).unwrap().unwrap());
     assert_eq!((old.state(), new.node, new.replaces), (DeviceState::Lost, 3, 4));
 }
+
+/// Returns a cluster of one node that has been upgraded to `level` from release 0.3.0.
+fn upgraded(level: Level) -> Group {
+    let mut group = Group::system();
+    let mut first = init();
+    first.node.as_mut().unwrap().version = Level::FOUR.announce("test");
+    cluster(&mut group, cluster_command::What::Init(first)).unwrap();
+    super::levels::boot(&mut group, 1, &level.announce("test")).unwrap();
+    let raise = meta::RaiseLevel { level: level.0, prepared_nodes: vec![1] };
+    cluster(&mut group, cluster_command::What::RaiseLevel(raise)).unwrap();
+    group
+}
+
+fn is_balanced(group: &Group) -> bool {
+    group.view().pools().unwrap()[0].balanced
+}
+
+#[test]
+fn an_old_pool_is_balanced_by_growth_or_on_request_but_never_during_an_outage() {
+    let set_out = |group: &mut Group, out| {
+        let mark = meta::SetDeviceOut { device: 2, out };
+        cluster(group, cluster_command::What::SetDeviceOut(mark)).unwrap();
+    };
+    let causes: [fn(&mut Group) -> bool; 3] = [
+        |group| add_device(group, 1, 77).is_ok(),
+        |group| run(group, What::SetZone(meta::SetZone { node: 1, zone: "b".into() })).is_ok(),
+        |group| run(group, What::Rebalance(meta::Rebalance::default())).is_ok(),
+    ];
+    for cause in causes {
+        let mut group = upgraded(Level::FIVE);
+        set_out(&mut group, true);
+        set_out(&mut group, false);
+        assert!(!is_balanced(&group), "an upgrade or an outage starts a move");
+        assert!(cause(&mut group) && is_balanced(&group));
+        let mut group = upgraded(Level::FIVE);
+        set_out(&mut group, true);
+        cause(&mut group);
+        assert!(!is_balanced(&group), "a device is out");
+    }
+    let mut group = upgraded(Level::FOUR);
+    add_device(&mut group, 1, 77).unwrap();
+    assert!(!is_balanced(&group), "a node of 0.3.0 would store another row");
+}
+
+#[test]
+fn a_new_pool_is_balanced_and_waits_for_its_layout() {
+    let mut group = upgraded(Level::FIVE);
+    run(&mut group, profile(1, 1, DomainKind::Device)).unwrap();
+    let pool = group.view().pools().unwrap()[1];
+    assert!(pool.balanced && pool.topology < group.view().cluster().unwrap().unwrap().topology);
+    let mut group = Group::system();
+    let mut first = init();
+    first.node.as_mut().unwrap().version = Level::FIVE.announce("test");
+    cluster(&mut group, cluster_command::What::Init(first)).unwrap();
+    assert!(is_balanced(&group));
+}

@@ -2,7 +2,11 @@
 //! layout with an optimum that is computed independently. `--nocapture` prints the ratios.
 #![cfg(test)]
 
+#[path = "layouts/chunks.rs"]
+mod chunks;
+#[path = "layouts/optimum.rs"]
 mod optimum;
+#[path = "layouts/pool.rs"]
 mod pool;
 
 use std::io::Write;
