@@ -378,7 +378,7 @@ impl Node {
         let raise = meta::RaiseLevel { level: Level::NEWEST.0, prepared_nodes: vec![1] };
         for what in [What::RegisterBoot(boot), What::RaiseLevel(raise)] {
             let what = meta::command::What::Cluster(meta::ClusterCommand { what: Some(what) });
-            let command = meta::Command { what: Some(what), ..meta::Command::default() };
+            let command = Command { what: Some(what), ..Command::default() };
             let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
             self.metadata.propose(GroupId::SYSTEM, command, deadline).await.expect("it rises");
         }
