@@ -23,7 +23,7 @@ mod workload;
 
 use std::time::{Duration, Instant};
 
-use options::{ChaosOptions, RunnerOptions};
+use options::ChaosOptions;
 use results::RunVerdict;
 use sandbox::Sandbox;
 
@@ -31,19 +31,11 @@ use sandbox::Sandbox;
 /// verdict depends on the machine's speed.
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
 
-/// Calls [`run_with`] with the defaults of all further options.
-///
-/// # Errors
-/// See [`run_with`].
-pub async fn run(options: ChaosOptions, sandbox: &Sandbox) -> Result<bool, String> {
-    run_with(options.into(), sandbox).await
-}
-
 /// Runs series until the options' goal is reached. Returns true if every run has passed.
 ///
 /// # Errors
 /// Fails if no fault is possible on this machine, or if the results cannot be written.
-pub async fn run_with(mut options: RunnerOptions, sandbox: &Sandbox) -> Result<bool, String> {
+pub async fn run(mut options: ChaosOptions, sandbox: &Sandbox) -> Result<bool, String> {
     if options.lived_in && !(sandbox.has_disks && sandbox.slow_sync_library.is_some()) {
         return Err("--lived-in needs root, loop devices, ext4, python3 and `cc`".to_owned());
     }
@@ -57,18 +49,18 @@ pub async fn run_with(mut options: RunnerOptions, sandbox: &Sandbox) -> Result<b
         return Err("this machine can inject none of these faults".to_owned());
     }
     let mut goal = options.goal(Instant::now());
-    let mut seed = options.basic.seed.unwrap_or_else(|| rand::random::<u32>().into());
+    let mut seed = options.seed.unwrap_or_else(|| rand::random::<u32>().into());
     let (mut runs, mut passed) = (0, 0);
     while !goal.is_reached() {
         let record = series::run(&options, sandbox, seed, &mut goal).await;
         runs += record.runs.len();
         passed += record.runs.iter().filter(|run| run.verdict == RunVerdict::Passed).count();
-        if let Some(folder) = &options.basic.results {
+        if let Some(folder) = &options.results {
             results::append(folder, &record).map_err(|error| format!("results: {error}"))?;
         }
         if !record.has_passed() {
             say(&format!("to repeat it: {}", record.command));
-            if !options.basic.keep_going {
+            if !options.keep_going {
                 break;
             }
         }

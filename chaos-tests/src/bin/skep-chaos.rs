@@ -2,9 +2,10 @@
 
 use std::process::ExitCode;
 
-use skep_chaos_tests::chaos::options::RunnerOptions;
+use clap::Parser;
+use skep_chaos_tests::chaos::options::ChaosOptions;
 use skep_chaos_tests::chaos::sandbox::Sandbox;
-use skep_chaos_tests::chaos::{delay_proxy, run_with, say};
+use skep_chaos_tests::chaos::{delay_proxy, run, say};
 
 #[tokio::main]
 async fn main() -> ExitCode {
@@ -12,9 +13,9 @@ async fn main() -> ExitCode {
         say(&format!("error: the proxy of a node: {error}"));
         return ExitCode::FAILURE;
     }
-    let options = RunnerOptions::parse_from(std::env::args_os());
+    let options = ChaosOptions::parse();
     let has_passed = match Sandbox::entered() {
-        Some(sandbox) => run_with(options, &sandbox).await,
+        Some(sandbox) => run(options, &sandbox).await,
         None => Sandbox::start_runner().await,
     };
     match has_passed.inspect_err(|why| say(&format!("error: {why}"))) {

@@ -17,10 +17,10 @@ use rand::seq::IndexedRandom;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::plan::{Fault, FaultKind, GrayFault};
+use super::plan::{Fault, FaultLayer};
 use super::testbed::{DATASOURCE, Host, Testbed, device_of, named, rows};
 use super::workload::{WITNESS, Workload};
-use super::{eventually, require, text};
+use super::{eventually, require, slow_syncs, text};
 use crate::power::Disk;
 pub(super) use bit_flips::files_below;
 
@@ -73,66 +73,73 @@ impl InjectedFault {
             log_bytes_before: host.log().len(),
             device_before: device_of(before, host).clone(),
         };
-        match kind {
-            Fault::Basic(kind) => fault.inject(kind, testbed, random).await?,
-            Fault::Gray(kind) => gray::begin(kind, victim, testbed, random).await?,
-            Fault::LivedIn(kind) => lived_in::begin(kind, victim, testbed, workload).await?,
-        }
+        fault.inject(testbed, workload, random).await?;
         Ok(fault)
     }
 
     async fn inject(
         &mut self,
-        kind: FaultKind,
         testbed: &mut Testbed,
+        workload: &Workload,
         random: &mut StdRng,
     ) -> Result<(), String> {
         let victim = self.victim;
         let host = &mut testbed.hosts[victim];
-        match kind {
-            FaultKind::Kill => host.kill(),
-            FaultKind::KillTwo => self.second_victim = kill_two(testbed, victim, random),
-            FaultKind::ShortenLog => lost_writes::shorten_log(host, random)?,
-            FaultKind::RollBackDisk => lost_writes::roll_back(host).await?,
-            FaultKind::Pause => host.signal(Signal::STOP),
-            FaultKind::PowerCut => cut_power(std::slice::from_mut(host))?,
-            FaultKind::PowerCutAll => cut_power(&mut testbed.hosts)?,
-            FaultKind::Partition => host.network()?.filter(["", ""])?,
-            FaultKind::PartialPartition => separate_pair(testbed, victim, random)?,
-            FaultKind::OneWayPartition => {
+        match self.kind {
+            Fault::Kill => host.kill(),
+            Fault::KillTwo => self.second_victim = kill_two(testbed, victim, random),
+            Fault::ShortenLog => lost_writes::shorten_log(host, random)?,
+            Fault::RollBackDisk => lost_writes::roll_back(host).await?,
+            Fault::Pause => host.signal(Signal::STOP),
+            Fault::PowerCut => cut_power(std::slice::from_mut(host))?,
+            Fault::PowerCutAll => cut_power(&mut testbed.hosts)?,
+            Fault::Partition => host.network()?.filter(["", ""])?,
+            Fault::PartialPartition => separate_pair(testbed, victim, random)?,
+            Fault::OneWayPartition => {
                 self.blocks_incoming = random.random();
                 block_one_way(host, self.blocks_incoming)?;
             }
-            FaultKind::SlowLink => host.network()?.throttle(random.random_range(500..4_000))?,
-            FaultKind::LossyLink => {
+            Fault::SlowLink => host.network()?.throttle(random.random_range(500..4_000))?,
+            Fault::LossyLink => {
                 let share = format!("numgen random mod 100 < {}", random.random_range(5..30));
                 host.network()?.filter([&share, &share])?;
             }
-            FaultKind::FullDisk => host.disks[self.disk].fill()?,
-            FaultKind::FsyncError => host.disks[self.disk].fail_syncs()?,
-            FaultKind::FlipSegment => self.bit_flips = bit_flips::in_segments(host, random)?,
-            FaultKind::FlipLog => self.bit_flips = bit_flips::in_log(host, random)?,
-            FaultKind::FlipRocksdb => self.bit_flips = bit_flips::in_rocksdb(host, random)?,
-            FaultKind::WipeDisk => {
+            Fault::FullDisk => host.disks[self.disk].fill()?,
+            Fault::FsyncError => host.disks[self.disk].fail_syncs()?,
+            Fault::FlipSegment => self.bit_flips = bit_flips::in_segments(host, random)?,
+            Fault::FlipLog => self.bit_flips = bit_flips::in_log(host, random)?,
+            Fault::FlipRocksdb => self.bit_flips = bit_flips::in_rocksdb(host, random)?,
+            Fault::WipeDisk => {
                 host.kill();
                 fs::remove_dir_all(host.device_folder()).map_err(text)?;
                 fs::create_dir(host.device_folder()).map_err(text)?;
             }
-            FaultKind::ClockJump => {
+            Fault::ClockJump => {
                 host.set_clock_offset(*CLOCK_JUMPS.choose(random).expect("there are jumps"))?;
             }
-            FaultKind::Drain => {
+            Fault::Drain => {
                 let line = format!("node drain {} --yes", host.name);
                 testbed.operate(&line).await?;
             }
-            FaultKind::Join => {
+            Fault::Join => {
                 self.victim = testbed.hosts.len();
                 testbed.add_node().await?;
             }
-            FaultKind::ProfileChange => {
+            Fault::ProfileChange => {
                 let line = format!("datasource set-profile {DATASOURCE} {}", self.profile);
                 testbed.operate(&line).await?;
             }
+            Fault::ClosedPort => block_one_way(host, true)?,
+            Fault::WrongMtu => gray::drop_large_packets(host)?,
+            Fault::HungDisk => gray::freeze(host, 0)?,
+            Fault::HungDevice => gray::freeze(host, 1)?,
+            Fault::SlowSync => gray::delay_syncs(host, random)?,
+            Fault::SilentNameServer => gray::restart_with_silent_name_server(host)?,
+            Fault::SlowSnapshot => gray::delay_snapshots(testbed, victim).await?,
+            Fault::ReplaceNode => lived_in::retire(testbed, victim).await?,
+            Fault::LostIndex => lived_in::restart_without_index(host)?,
+            Fault::PolicyChange => lived_in::change_policy(testbed).await?,
+            Fault::LongAbsence => lived_in::return_late(host, workload).await?,
         }
         Ok(())
     }
@@ -141,19 +148,17 @@ impl InjectedFault {
     pub(super) fn prevents_voting(&self, testbed: &mut Testbed) -> bool {
         match self.kind {
             // A replaced node is no member any more, and the others may vote at any moment.
-            Fault::LivedIn(_) => false,
+            kind if kind.is_lived_in() => false,
             _ if !testbed.hosts[self.victim].is_running() => true,
-            Fault::Basic(FaultKind::OneWayPartition) => self.blocks_incoming,
-            Fault::Basic(kind) => matches!(kind, FaultKind::Pause | FaultKind::Partition),
-            Fault::Gray(kind) => {
-                !matches!(kind, GrayFault::SilentNameServer | GrayFault::HungDevice)
-            }
+            Fault::OneWayPartition => self.blocks_incoming,
+            Fault::SilentNameServer | Fault::HungDevice => false,
+            kind => kind.is_gray() || matches!(kind, Fault::Pause | Fault::Partition),
         }
     }
 
     /// Renews a fault that would wear off: collection and the purge of the log keep freeing space.
     pub(super) fn sustain(&self, testbed: &Testbed) -> Result<(), String> {
-        if self.kind == Fault::Basic(FaultKind::FullDisk) {
+        if self.kind == Fault::FullDisk {
             testbed.hosts[self.victim].disks[self.disk].fill()?;
         }
         Ok(())
@@ -161,10 +166,15 @@ impl InjectedFault {
 
     /// Returns true if the evidence appears only after the run's other faults have ended.
     pub(super) fn bites_late(&self) -> bool {
-        use FaultKind::{Drain, FlipLog, FlipRocksdb, FlipSegment, Join, ProfileChange, WipeDisk};
-        let Fault::Basic(kind) = self.kind else { return false };
-        [FlipSegment, FlipLog, FlipRocksdb, WipeDisk, Drain, Join, ProfileChange].contains(&kind)
-            || matches!(kind, FaultKind::ShortenLog | FaultKind::RollBackDisk)
+        matches!(
+            self.kind,
+            Fault::FlipSegment
+                | Fault::FlipLog
+                | Fault::FlipRocksdb
+                | Fault::WipeDisk
+                | Fault::ShortenLog
+                | Fault::RollBackDisk
+        ) || self.kind.layer() == FaultLayer::Topology
     }
 
     /// Waits for evidence that the fault has taken effect.
@@ -180,11 +190,6 @@ impl InjectedFault {
 
     async fn has_bitten(&self, testbed: &Testbed, workload: &Workload) -> Result<bool, String> {
         let host = &testbed.hosts[self.victim];
-        let kind = match self.kind {
-            Fault::Basic(kind) => kind,
-            Fault::Gray(kind) => return gray::has_bitten(kind, host).await,
-            Fault::LivedIn(kind) => return lived_in::has_bitten(kind, self.victim, testbed).await,
-        };
         let has_logged = |words: &[&str]| {
             let log = host.log();
             let new = log.get(self.log_bytes_before..).unwrap_or(&log);
@@ -192,48 +197,58 @@ impl InjectedFault {
         };
         let device = async || host.status().await.map(|status| device_of(&status, host).clone());
         let shards = |device: &Value| device["shards"].as_u64().unwrap_or(0);
-        Ok(match kind {
-            FaultKind::Kill | FaultKind::PowerCut | FaultKind::PowerCutAll => {
+        Ok(match self.kind {
+            Fault::Kill | Fault::PowerCut | Fault::PowerCutAll => {
                 workload.was_cut_off_from(self.victim)
             }
-            FaultKind::KillTwo => {
+            Fault::KillTwo => {
                 [self.victim, self.second_victim].iter().all(|it| workload.was_cut_off_from(*it))
             }
-            FaultKind::ShortenLog | FaultKind::RollBackDisk => has_logged(&[LOG_REFUSED]),
-            FaultKind::Pause => {
+            Fault::ShortenLog | Fault::RollBackDisk => has_logged(&[LOG_REFUSED]),
+            Fault::Pause => {
                 tokio::time::timeout(PAUSE_NOTICED, host.client.open("/healthz")).await.is_err()
             }
-            FaultKind::Partition
-            | FaultKind::PartialPartition
-            | FaultKind::OneWayPartition
-            | FaultKind::LossyLink => host.network()?.dropped_packets()? > 0,
-            FaultKind::SlowLink => host.network()?.delayed_packets()? > 0,
-            FaultKind::FullDisk => {
+            Fault::Partition
+            | Fault::PartialPartition
+            | Fault::OneWayPartition
+            | Fault::LossyLink
+            | Fault::ClosedPort
+            | Fault::SilentNameServer
+            | Fault::WrongMtu => host.network()?.dropped_packets()? > 0,
+            Fault::SlowLink => host.network()?.delayed_packets()? > 0,
+            Fault::FullDisk => {
                 self.sustain(testbed)?;
                 has_logged(&["No space left", "is full", "nearly full"])
                     || device().await?["state"] == "full"
             }
-            FaultKind::FsyncError => has_logged(&["Input/output error", "Read-only file system"]),
-            FaultKind::FlipSegment | FaultKind::FlipLog | FaultKind::FlipRocksdb => {
+            Fault::FsyncError => has_logged(&["Input/output error", "Read-only file system"]),
+            Fault::FlipSegment | Fault::FlipLog | Fault::FlipRocksdb => {
                 self.bit_flips > 0 && has_logged(&["damaged", "corrupt", "Corruption"])
             }
-            FaultKind::WipeDisk => {
-                device().await?["id"].as_u64() > self.device_before["id"].as_u64()
-            }
-            FaultKind::ClockJump => {
+            Fault::WipeDisk => device().await?["id"].as_u64() > self.device_before["id"].as_u64(),
+            Fault::ClockJump => {
                 let status = host.status().await?;
                 let offset = named(&status, "nodes", &host.name)["clock_offset_ms"].as_i64();
                 offset.is_some_and(|milliseconds| milliseconds.abs() > 2_000)
             }
-            FaultKind::Drain => {
+            Fault::Drain => {
                 let device = device().await?;
                 device["state"] != "silent" && 2 * shards(&device) < shards(&self.device_before)
             }
-            FaultKind::Join => shards(&device().await?) > 0,
-            FaultKind::ProfileChange => {
+            Fault::Join => shards(&device().await?) > 0,
+            Fault::ProfileChange => {
                 let chunk = host.skep(&format!("debug chunk --path {WITNESS}")).await?;
                 chunk.contains(&format!("in code {}", self.profile))
             }
+            Fault::HungDisk | Fault::HungDevice => gray::waits_for_disk(host).await?,
+            Fault::SlowSync | Fault::SlowSnapshot | Fault::LostIndex => {
+                slow_syncs::has_delayed_one(host)
+            }
+            Fault::ReplaceNode => named(&testbed.status().await?, "nodes", &host.name).is_null(),
+            Fault::PolicyChange => {
+                named(&testbed.status().await?, "datasources", DATASOURCE)["policy"] == "Keep all"
+            }
+            Fault::LongAbsence => lived_in::receives_snapshot(host),
         })
     }
 
@@ -241,37 +256,35 @@ impl InjectedFault {
     /// node. It never repairs data. A change of the topology continues.
     pub(super) async fn end(&self, testbed: &mut Testbed) -> Result<(), String> {
         let host = &mut testbed.hosts[self.victim];
-        let kind = match self.kind {
-            Fault::Basic(kind) => kind,
-            Fault::Gray(kind) => return gray::end(kind, host),
-            Fault::LivedIn(kind) => return lived_in::end(kind, self.victim, testbed).await,
-        };
-        match kind {
-            FaultKind::Kill
-            | FaultKind::ShortenLog
-            | FaultKind::RollBackDisk
-            | FaultKind::FlipLog
-            | FaultKind::FlipRocksdb
-            | FaultKind::WipeDisk => {
+        match self.kind {
+            Fault::Kill
+            | Fault::ShortenLog
+            | Fault::RollBackDisk
+            | Fault::FlipLog
+            | Fault::FlipRocksdb
+            | Fault::WipeDisk => {
                 host.start()?;
             }
-            FaultKind::KillTwo => {
+            Fault::KillTwo => {
                 host.start()?;
                 testbed.hosts[self.second_victim].start()?;
             }
-            FaultKind::Pause => host.signal(Signal::CONT),
-            FaultKind::PowerCut | FaultKind::FsyncError => host.reboot().await?,
-            FaultKind::PowerCutAll => {
+            Fault::Pause => host.signal(Signal::CONT),
+            Fault::PowerCut | Fault::FsyncError => host.reboot().await?,
+            Fault::PowerCutAll => {
                 for host in &mut testbed.hosts {
                     host.reboot().await?;
                 }
             }
-            FaultKind::Partition
-            | FaultKind::PartialPartition
-            | FaultKind::OneWayPartition
-            | FaultKind::LossyLink => host.network()?.remove_filter()?,
-            FaultKind::SlowLink => host.network()?.remove_throttle()?,
-            FaultKind::FullDisk => {
+            Fault::Partition
+            | Fault::PartialPartition
+            | Fault::OneWayPartition
+            | Fault::LossyLink
+            | Fault::ClosedPort
+            | Fault::SilentNameServer
+            | Fault::WrongMtu => host.network()?.remove_filter()?,
+            Fault::SlowLink => host.network()?.remove_throttle()?,
+            Fault::FullDisk => {
                 host.disks[self.disk].remove_ballast()?;
                 // A write that failed for lack of space may have stopped the node or its device.
                 if host.log().split_off(self.log_bytes_before).contains("No space left") {
@@ -279,11 +292,14 @@ impl InjectedFault {
                 }
                 host.start()?;
             }
-            FaultKind::ClockJump => host.set_clock_offset(0)?,
-            FaultKind::FlipSegment
-            | FaultKind::Drain
-            | FaultKind::Join
-            | FaultKind::ProfileChange => {}
+            Fault::ClockJump => host.set_clock_offset(0)?,
+            Fault::HungDisk | Fault::HungDevice => host.frozen_disk = None,
+            Fault::SlowSync | Fault::SlowSnapshot => slow_syncs::end(host)?,
+            Fault::ReplaceNode => lived_in::start_successor(testbed, self.victim).await?,
+            Fault::LostIndex => slow_syncs::end_reads(host)?,
+            Fault::PolicyChange => lived_in::restore_policy(testbed).await?,
+            Fault::LongAbsence => host.network()?.remove_incoming_throttle()?,
+            Fault::FlipSegment | Fault::Drain | Fault::Join | Fault::ProfileChange => {}
         }
         Ok(())
     }

@@ -16,7 +16,7 @@ use rand::seq::IndexedRandom;
 use serde_json::Value;
 
 use super::faults::InjectedFault;
-use super::plan::{Fault, GrayFault, LivedInFault};
+use super::plan::Fault;
 use super::results::Outages;
 use super::results::RunVerdict::{self, Failed, Invalid};
 use super::testbed::{DATASOURCE, Host, Testbed, rows};
@@ -69,7 +69,7 @@ impl LivenessRun<'_> {
         kind: Fault,
         before: &Value,
     ) -> Result<InjectedFault, RunVerdict> {
-        let faulty = (kind != Fault::LivedIn(LivedInFault::PolicyChange)).then_some(self.victim);
+        let faulty = (kind != Fault::PolicyChange).then_some(self.victim);
         let probes = Probes::start(self.testbed, faulty.as_slice());
         let fault = match self.begin(kind, before).await {
             Ok(fault) => fault,
@@ -116,12 +116,7 @@ impl LivenessRun<'_> {
 
     async fn check_rules(&mut self, fault: &InjectedFault, probes: Probes) -> Result<(), String> {
         let began = Instant::now();
-        let coped = match fault.kind {
-            Fault::LivedIn(kind) => {
-                lived_in::check(kind, self.victim, self.testbed, self.workload).await
-            }
-            Fault::Basic(_) | Fault::Gray(_) => Ok(()),
-        };
+        let coped = lived_in::check(fault.kind, self.victim, self.testbed, self.workload).await;
         self.hold(fault, began + STATUS_LIMIT - STATUS_WINDOW).await?;
         let admitted =
             if fault.prevents_voting(self.testbed) { self.check_statuses().await } else { Ok(()) };
@@ -186,7 +181,7 @@ impl LivenessRun<'_> {
 
     /// Waits until the victim works again, if its fault may only delay that.
     async fn wait_for_return_despite(&mut self, kind: Fault) -> Result<(), String> {
-        if !matches!(kind, Fault::Gray(GrayFault::SilentNameServer | GrayFault::SlowSnapshot)) {
+        if !matches!(kind, Fault::SilentNameServer | Fault::SlowSnapshot) {
             return Ok(());
         }
         let observer = self.testbed.neighbour(self.victim);

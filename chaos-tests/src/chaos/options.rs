@@ -1,14 +1,12 @@
 //! The runner's command line, and the goal at which it stops.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use clap::{Arg, CommandFactory, FromArgMatches, Parser, ValueEnum};
+use clap::{Parser, ValueEnum};
 
 use super::lived_in;
-use super::plan::Fault::{self, Basic, Gray, LivedIn};
-use super::plan::{FaultKind, FaultLayer, GrayFault, LivenessRuns};
+use super::plan::{Fault, FaultLayer, LivenessRuns};
 use super::results::RunReport;
 use super::testbed::{GROWTH, NODES, NODES_MAX};
 
@@ -33,16 +31,28 @@ pub struct ChaosOptions {
     #[arg(long, value_name = "S")]
     pub seed: Option<u64>,
     /// Inject only these faults, separated by commas
-    #[arg(long, value_name = "LIST", value_delimiter = ',')]
-    pub fault: Vec<FaultKind>,
+    #[arg(long = "fault", value_name = "LIST", value_delimiter = ',')]
+    pub faults: Vec<Fault>,
     /// The nodes of a new cluster; the default is 4, or 6 with the fault kill-two
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(3..=6))]
     pub nodes: Option<u8>,
     /// Spread the homes, begin with three nodes, and add one in each run up to seven
     #[arg(long, conflicts_with_all = ["nodes", "campaign"])]
     pub grow: bool,
+    /// Begin with well-filled, slow disks and a large state, by default on 3 nodes
+    #[arg(long, conflicts_with_all = ["grow", "campaign"])]
+    pub lived_in: bool,
+    /// The runs in which service and status are judged while the fault lasts
+    #[arg(long, value_name = "RUNS", default_value = "some")]
+    pub liveness: LivenessRuns,
+    /// Encrypt the clusters at rest
+    #[arg(long)]
+    pub encrypt: bool,
+    /// Add this round-trip time between nodes, in milliseconds
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=200))]
+    pub delay: Option<u64>,
     /// Run a fixed campaign
-    #[arg(long, conflicts_with_all = ["fault", "runs", "series"])]
+    #[arg(long, conflicts_with_all = ["faults", "runs", "series"])]
     pub campaign: Option<Campaign>,
     /// Start a new cluster after this many runs
     #[arg(long, value_name = "N", default_value_t = SERIES_RUNS)]
@@ -50,6 +60,7 @@ pub struct ChaosOptions {
     pub series: u64,
     /// The number of answered operations below which a run is invalid
     #[arg(long, value_name = "N", default_value_t = 3_400)]
+    #[arg(default_value_if("lived_in", "true", LIVED_IN_OPERATIONS))]
     pub operations: usize,
     /// Continue with a new cluster after a run that did not pass
     #[arg(long)]
@@ -60,19 +71,6 @@ pub struct ChaosOptions {
     /// The commit that the results name
     #[arg(long, hide = true, default_value = "unknown")]
     pub commit: String,
-}
-
-/// The whole command line. It extends [`ChaosOptions`], which is released and cannot grow.
-#[derive(Clone, Debug)]
-pub struct RunnerOptions {
-    /// The released options. Their list of faults is empty.
-    pub(super) basic: ChaosOptions,
-    pub(super) faults: Vec<Fault>,
-    pub(super) liveness: LivenessRuns,
-    pub(super) encrypt: bool,
-    pub(super) lived_in: bool,
-    /// The round-trip time that is added between nodes.
-    pub(super) delay: Option<Duration>,
 }
 
 /// A fixed choice of faults with a goal.
@@ -93,73 +91,11 @@ pub(super) struct Goal {
 }
 
 impl ChaosOptions {
-    /// Returns the command that repeats the first `runs` runs of a series.
-    pub fn repeating_command(&self, seed: u64, runs: usize) -> String {
-        RunnerOptions::from(self.clone()).repeating_command(seed, runs)
-    }
-}
-
-impl From<ChaosOptions> for RunnerOptions {
-    fn from(mut basic: ChaosOptions) -> Self {
-        let faults = basic.fault.drain(..).map(Basic).collect();
-        Self {
-            basic,
-            faults,
-            encrypt: false,
-            lived_in: false,
-            liveness: LivenessRuns::Some,
-            delay: None,
-        }
-    }
-}
-
-impl RunnerOptions {
-    /// Parses a command line. If it is wrong, the process prints the reason and exits.
-    pub fn parse_from(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Self {
-        let liveness = Arg::new("liveness")
-            .long("liveness")
-            .value_name("RUNS")
-            .value_parser(clap::value_parser!(LivenessRuns))
-            .default_value("some")
-            .help("The runs in which service and status are judged while the fault lasts");
-        let delay = Arg::new("delay")
-            .long("delay")
-            .value_name("MS")
-            .value_parser(clap::value_parser!(u64).range(1..=200))
-            .help("Add this round-trip time between nodes, in milliseconds");
-        let encrypt = Arg::new("encrypt").long("encrypt").action(clap::ArgAction::SetTrue);
-        let lived_in = Arg::new("lived-in")
-            .long("lived-in")
-            .action(clap::ArgAction::SetTrue)
-            .conflicts_with_all(["grow", "campaign"])
-            .help("Begin with well-filled, slow disks and a large state, by default on 3 nodes");
-        let mut matches = ChaosOptions::command()
-            .mut_arg("fault", |fault| fault.value_parser(clap::value_parser!(Fault)))
-            .mut_arg("operations", |operations| {
-                operations.default_value_if("lived-in", "true", LIVED_IN_OPERATIONS)
-            })
-            .arg(lived_in)
-            .arg(liveness)
-            .arg(encrypt.help("Encrypt the clusters at rest"))
-            .arg(delay)
-            .get_matches_from(words);
-        let faults = matches.remove_many::<Fault>("fault").into_iter().flatten().collect();
-        let liveness = matches.remove_one("liveness").expect("it has a default");
-        let delay = matches.remove_one("delay").map(Duration::from_millis);
-        let basic = ChaosOptions::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-        let lived_in = matches.get_flag("lived-in");
-        Self { basic, encrypt: matches.get_flag("encrypt"), lived_in, faults, liveness, delay }
-    }
-
     pub(super) fn wanted_faults(&self) -> Vec<Fault> {
-        match self.basic.campaign {
-            Some(Campaign::PowerCuts) => vec![Basic(FaultKind::PowerCutAll)],
+        match self.campaign {
+            Some(Campaign::PowerCuts) => vec![Fault::PowerCutAll],
             Some(Campaign::BitFlips) => {
-                vec![
-                    Basic(FaultKind::FlipSegment),
-                    Basic(FaultKind::FlipLog),
-                    Basic(FaultKind::FlipRocksdb),
-                ]
+                vec![Fault::FlipSegment, Fault::FlipLog, Fault::FlipRocksdb]
             }
             None if self.faults.is_empty() => {
                 let all = Fault::value_variants().iter().copied();
@@ -170,47 +106,47 @@ impl RunnerOptions {
     }
 
     pub(super) fn node_count(&self) -> usize {
-        if self.basic.grow {
+        if self.grow {
             return *GROWTH.start();
         }
-        let default = if self.faults.contains(&Basic(FaultKind::KillTwo)) {
+        let default = if self.faults.contains(&Fault::KillTwo) {
             NODES_MAX
         } else if self.lived_in {
             lived_in::NODES
         } else {
             NODES
         };
-        self.basic.nodes.map_or(default, usize::from)
+        self.nodes.map_or(default, usize::from)
     }
 
     /// Returns what a fault needs and these options do not give it.
     pub(super) fn obstacle(&self, fault: Fault) -> Option<&'static str> {
         match (fault, self.node_count() == NODES_MAX) {
-            (LivedIn(_), _) if !self.lived_in => Some("--lived-in"),
-            (LivedIn(_), _) if self.liveness == LivenessRuns::None => {
+            _ if fault.is_lived_in() && !self.lived_in => Some("--lived-in"),
+            _ if fault.is_lived_in() && self.liveness == LivenessRuns::None => {
                 Some("a series without --liveness none")
             }
             // No node could catch up if even the smallest snapshot outlasted the log.
-            (Gray(GrayFault::SlowSnapshot), _) if self.lived_in => Some("a larger log"),
+            (Fault::SlowSnapshot, _) if self.lived_in => Some("a larger log"),
             // These would not fit on the disks, or would leave them emptier.
             _ if self.lived_in && fault.layer() == FaultLayer::Topology => {
                 Some("a series without --lived-in")
             }
-            _ if self.basic.grow && fault.layer() == FaultLayer::Topology => {
+            _ if self.grow && fault.layer() == FaultLayer::Topology => {
                 Some("a series without --grow")
             }
             _ if self.liveness == LivenessRuns::All && !fault.hits_one_node() => {
                 Some("a series without --liveness all")
             }
             // Three nodes have none to spare, and a join would end the test of that size.
-            (Basic(FaultKind::Drain | FaultKind::Join), _) if self.node_count() < NODES => {
+            (Fault::Drain | Fault::Join, _) if self.node_count() < NODES => {
                 Some("more than three nodes")
             }
-            (Basic(FaultKind::KillTwo), false) => Some("six nodes"),
-            (Basic(FaultKind::Join), true) => Some("fewer than six nodes"),
+            (Fault::KillTwo, false) => Some("six nodes"),
+            (Fault::Join, true) => Some("fewer than six nodes"),
             // The other profiles survive the loss of fewer nodes.
-            (Basic(FaultKind::ProfileChange), true)
-                if self.faults.is_empty() || self.faults.contains(&Basic(FaultKind::KillTwo)) =>
+            (Fault::ProfileChange, true)
+                if self.faults.is_empty() || self.faults.contains(&Fault::KillTwo) =>
             {
                 Some("a series without kill-two")
             }
@@ -219,22 +155,18 @@ impl RunnerOptions {
     }
 
     pub(super) fn series_runs(&self) -> u64 {
-        if self.basic.campaign == Some(Campaign::PowerCuts) {
-            CAMPAIGN_POWER_CUTS
-        } else {
-            self.basic.series
-        }
+        if self.campaign == Some(Campaign::PowerCuts) { CAMPAIGN_POWER_CUTS } else { self.series }
     }
 
     pub(super) fn goal(&self, now: Instant) -> Goal {
-        let until = self.basic.minutes.map(|minutes| now + Duration::from_secs(60) * minutes);
+        let until = self.minutes.map(|minutes| now + Duration::from_secs(60) * minutes);
         let open = Goal { until, runs: u64::MAX, bit_flips: u64::MAX };
-        match (self.basic.campaign, self.basic.runs) {
+        match (self.campaign, self.runs) {
             (Some(Campaign::PowerCuts), _) => Goal { runs: CAMPAIGN_POWER_CUTS, ..open },
             (Some(Campaign::BitFlips), _) => Goal { bit_flips: CAMPAIGN_BIT_FLIPS, ..open },
             (None, Some(runs)) => Goal { runs, ..open },
             (None, None) if until.is_some() => open,
-            (None, None) if self.basic.grow => {
+            (None, None) if self.grow => {
                 Goal { runs: self.faults.len().max(GROWTH.count()) as u64, ..open }
             }
             (None, None) => Goal { runs: self.faults.len() as u64, ..open },
@@ -245,7 +177,7 @@ impl RunnerOptions {
     pub fn repeating_command(&self, seed: u64, runs: usize) -> String {
         let mut command = format!(
             "cargo xtask chaos --seed {seed} --runs {runs} --series {runs} --operations {}",
-            self.basic.operations
+            self.operations
         );
         if self.lived_in {
             command += " --lived-in";
@@ -253,22 +185,21 @@ impl RunnerOptions {
         if self.encrypt {
             command += " --encrypt";
         }
-        if self.basic.grow {
+        if self.grow {
             command += " --grow";
         }
-        if let Some(nodes) = self.basic.nodes {
+        if let Some(nodes) = self.nodes {
             command += &format!(" --nodes {nodes}");
         }
         if let Some(delay) = self.delay {
-            command += &format!(" --delay {}", delay.as_millis());
+            command += &format!(" --delay {delay}");
         }
         match self.liveness {
             LivenessRuns::All => command += " --liveness all",
             LivenessRuns::Some => {}
             LivenessRuns::None => command += " --liveness none",
         }
-        let basic = ChaosOptions { campaign: None, ..self.basic.clone() };
-        let unrestricted = Self { basic, faults: Vec::new(), ..*self };
+        let unrestricted = Self { campaign: None, faults: Vec::new(), ..self.clone() };
         if self.faults != unrestricted.wanted_faults() {
             let names: Vec<String> = self.faults.iter().map(ToString::to_string).collect();
             command += &format!(" --fault {}", names.join(","));

@@ -4,61 +4,16 @@
 //! one node, which is what Skep promises to survive.
 
 use std::fmt;
-use std::sync::LazyLock;
 
 use clap::ValueEnum;
-use clap::builder::PossibleValue;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
 
-/// Any fault that the runner can inject.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(untagged)]
-pub(super) enum Fault {
-    Basic(FaultKind),
-    Gray(GrayFault),
-    LivedIn(LivedInFault),
-}
-
-/// A gray failure: the node is running, but only half works.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum GrayFault {
-    /// A firewall drops the calls to a leader, whose own calls still work
-    ClosedPort,
-    /// Every write to the disk of a node's data folder hangs
-    HungDisk,
-    /// Each of a node's syncs takes about a second
-    SlowSync,
-    /// A node restarts while the first of its two name servers is silent
-    SilentNameServer,
-    /// A returning node needs half a minute for each snapshot, while clients write
-    SlowSnapshot,
-    /// The network drops the large packets of the calls to a node
-    WrongMtu,
-    /// Every write to the disk of a node's device hangs
-    HungDevice,
-}
-
-/// An event that is harmless unless the cluster is large or full.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum LivedInFault {
-    /// A node dies for good, and an empty one takes its name
-    ReplaceNode,
-    /// A node restarts without its device's index, which takes minutes to rebuild
-    LostIndex,
-    /// The datasource gets another versioning policy during a surge of writes
-    PolicyChange,
-    /// A node misses more than the log holds, and returns over a slow link
-    LongAbsence,
-}
-
 /// The runs that are judged while their fault lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum LivenessRuns {
+pub enum LivenessRuns {
     /// Every run, with only the faults of a single node
     All,
     /// The runs of gray failures, and half of the others in which a single node is faulty
@@ -67,10 +22,10 @@ pub(super) enum LivenessRuns {
     None,
 }
 
-/// A basic kind of fault. This enum is released, so it cannot grow.
+/// A fault that the runner can inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum FaultKind {
+pub enum Fault {
     /// A node gets SIGKILL
     Kill,
     /// A node gets SIGSTOP
@@ -115,6 +70,28 @@ pub enum FaultKind {
     RollBackDisk,
     /// Two of six nodes get SIGKILL at once
     KillTwo,
+    /// A firewall drops the calls to a leader, whose own calls still work
+    ClosedPort,
+    /// Every write to the disk of a node's data folder hangs
+    HungDisk,
+    /// Each of a node's syncs takes about a second
+    SlowSync,
+    /// A node restarts while the first of its two name servers is silent
+    SilentNameServer,
+    /// A returning node needs half a minute for each snapshot, while clients write
+    SlowSnapshot,
+    /// The network drops the large packets of the calls to a node
+    WrongMtu,
+    /// Every write to the disk of a node's device hangs
+    HungDevice,
+    /// A node dies for good, and an empty one takes its name
+    ReplaceNode,
+    /// A node restarts without its device's index, which takes minutes to rebuild
+    LostIndex,
+    /// The datasource gets another versioning policy during a surge of writes
+    PolicyChange,
+    /// A node misses more than the log holds, and returns over a slow link
+    LongAbsence,
 }
 
 /// The part of the system that a fault hits. Faults begin in this order.
@@ -130,36 +107,19 @@ pub enum FaultLayer {
     Machine,
 }
 
-/// The faults of one run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RunPlan {
-    /// The faults in the order in which they begin.
-    pub faults: Vec<FaultKind>,
-    /// The seed of all other choices of the run.
-    pub seed: u64,
-}
-
-/// The faults of one run, of any kind, and how it is judged.
-#[derive(Debug)]
-pub(super) struct ScheduledRun {
+/// The faults of one run, and how it is judged.
+#[derive(Debug, PartialEq, Eq)]
+pub struct ScheduledRun {
     /// The faults in the order in which they begin. A liveness run has exactly one.
-    pub(super) faults: Vec<Fault>,
+    pub faults: Vec<Fault>,
+    /// The seed of all other choices of the run.
     pub(super) seed: u64,
     pub(super) judges_liveness: bool,
 }
 
-/// Returns the endless runs of a series that has only basic faults.
-pub fn runs(seed: u64, faults: &[FaultKind]) -> impl Iterator<Item = RunPlan> {
-    let faults = faults.iter().copied().map(Fault::Basic).collect();
-    schedule(seed, faults, LivenessRuns::None).map(|run| RunPlan {
-        faults: run.faults.into_iter().filter_map(Fault::basic).collect(),
-        seed: run.seed,
-    })
-}
-
 /// Returns the endless runs of a series. Each fault in turn is the main fault of a run, and others
 /// may overlap it.
-pub(super) fn schedule(
+pub fn schedule(
     seed: u64,
     faults: Vec<Fault>,
     liveness: LivenessRuns,
@@ -168,10 +128,10 @@ pub(super) fn schedule(
     let mut leading = faults.clone();
     leading.shuffle(&mut random);
     // Even a short series on a lived-in cluster meets the faults that it is made for.
-    leading.sort_by_key(|fault| !matches!(fault, Fault::LivedIn(_)));
+    leading.sort_by_key(|fault| !fault.is_lived_in());
     leading.into_iter().cycle().map(move |first| {
         let mut chosen = vec![first];
-        if liveness == LivenessRuns::All || first.basic().is_none() {
+        if liveness == LivenessRuns::All || first.is_gray() || first.is_lived_in() {
             let judges_liveness = liveness != LivenessRuns::None;
             return ScheduledRun { faults: chosen, seed: random.random(), judges_liveness };
         }
@@ -196,70 +156,6 @@ pub(super) fn schedule(
 }
 
 impl Fault {
-    pub(super) fn basic(self) -> Option<FaultKind> {
-        match self {
-            Self::Basic(kind) => Some(kind),
-            Self::Gray(_) | Self::LivedIn(_) => None,
-        }
-    }
-
-    pub(super) fn layer(self) -> FaultLayer {
-        match self {
-            Self::Basic(kind) => kind.layer(),
-            Self::Gray(
-                GrayFault::ClosedPort | GrayFault::SilentNameServer | GrayFault::WrongMtu,
-            ) => FaultLayer::Network,
-            Self::Gray(
-                GrayFault::HungDisk
-                | GrayFault::HungDevice
-                | GrayFault::SlowSync
-                | GrayFault::SlowSnapshot,
-            )
-            | Self::LivedIn(_) => FaultLayer::Machine,
-        }
-    }
-
-    /// Returns true if this makes at most one node faulty.
-    pub(super) fn hits_one_node(self) -> bool {
-        use FaultKind::{KillTwo, PartialPartition, PowerCutAll};
-        self.layer() != FaultLayer::Topology
-            && !matches!(self, Self::Basic(KillTwo | PartialPartition | PowerCutAll))
-    }
-
-    /// Returns true if this may overlap a run's main fault. Joins must be rare, because each
-    /// enlarges the cluster permanently. The others take effect only if the other nodes work.
-    fn can_be_extra(self) -> bool {
-        use GrayFault::{SilentNameServer, SlowSnapshot};
-        !matches!(
-            self,
-            Self::Basic(FaultKind::Join)
-                | Self::Gray(SilentNameServer | SlowSnapshot)
-                | Self::LivedIn(_)
-        )
-    }
-}
-
-impl ValueEnum for Fault {
-    fn value_variants<'a>() -> &'a [Self] {
-        static ALL: LazyLock<Vec<Fault>> = LazyLock::new(|| {
-            let basic = FaultKind::value_variants().iter().copied().map(Fault::Basic);
-            let gray = GrayFault::value_variants().iter().copied().map(Fault::Gray);
-            let lived_in = LivedInFault::value_variants().iter().copied().map(Fault::LivedIn);
-            basic.chain(gray).chain(lived_in).collect()
-        });
-        &ALL
-    }
-
-    fn to_possible_value(&self) -> Option<PossibleValue> {
-        match self {
-            Self::Basic(kind) => kind.to_possible_value(),
-            Self::Gray(kind) => kind.to_possible_value(),
-            Self::LivedIn(kind) => kind.to_possible_value(),
-        }
-    }
-}
-
-impl FaultKind {
     /// Returns the layer that this fault hits.
     pub fn layer(self) -> FaultLayer {
         match self {
@@ -269,7 +165,10 @@ impl FaultKind {
             | Self::PartialPartition
             | Self::OneWayPartition
             | Self::SlowLink
-            | Self::LossyLink => FaultLayer::Network,
+            | Self::LossyLink
+            | Self::ClosedPort
+            | Self::SilentNameServer
+            | Self::WrongMtu => FaultLayer::Network,
             Self::Kill
             | Self::Pause
             | Self::PowerCut
@@ -282,14 +181,48 @@ impl FaultKind {
             | Self::ShortenLog
             | Self::RollBackDisk
             | Self::KillTwo
-            | Self::WipeDisk => FaultLayer::Machine,
+            | Self::WipeDisk
+            | Self::HungDisk
+            | Self::HungDevice
+            | Self::SlowSync
+            | Self::SlowSnapshot
+            | Self::ReplaceNode
+            | Self::LostIndex
+            | Self::PolicyChange
+            | Self::LongAbsence => FaultLayer::Machine,
         }
     }
-}
 
-impl fmt::Display for FaultKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&Fault::Basic(*self), f)
+    /// Returns true for a gray failure: the node is running, but only half works.
+    pub(super) fn is_gray(self) -> bool {
+        matches!(
+            self,
+            Self::ClosedPort
+                | Self::SilentNameServer
+                | Self::WrongMtu
+                | Self::HungDisk
+                | Self::HungDevice
+                | Self::SlowSync
+                | Self::SlowSnapshot
+        )
+    }
+
+    /// Returns true for an event that is harmless unless the cluster is large or full.
+    pub(super) fn is_lived_in(self) -> bool {
+        matches!(self, Self::ReplaceNode | Self::LostIndex | Self::PolicyChange | Self::LongAbsence)
+    }
+
+    /// Returns true if this makes at most one node faulty.
+    pub(super) fn hits_one_node(self) -> bool {
+        self.layer() != FaultLayer::Topology
+            && !matches!(self, Self::KillTwo | Self::PartialPartition | Self::PowerCutAll)
+    }
+
+    /// Returns true if this may overlap a run's main fault. Joins must be rare, because each
+    /// enlarges the cluster permanently. The others take effect only if the other nodes work.
+    fn can_be_extra(self) -> bool {
+        !self.is_lived_in()
+            && !matches!(self, Self::Join | Self::SilentNameServer | Self::SlowSnapshot)
     }
 }
 

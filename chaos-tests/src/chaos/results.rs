@@ -3,7 +3,6 @@
 //! Nothing is ever removed, so failed runs stay visible with their commit.
 
 pub(super) mod lived_in;
-mod released;
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -12,9 +11,8 @@ use std::{fmt, fs};
 
 use serde::{Deserialize, Serialize};
 
-use super::plan::{Fault, FaultKind};
+use super::plan::Fault;
 use lived_in::LivedInFigures;
-pub use released::{RunRecord, SeriesRecord, add};
 
 /// The heading of the last section, which `cargo xtask mutants` writes.
 const SEEDED_BUGS: &str = "## Seeded bugs";
@@ -28,7 +26,7 @@ operations are counted. A run with overlapping faults appears in the row of each
 
 /// The runs on one cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct SeriesReport {
+pub struct SeriesReport {
     /// The commit that was tested.
     pub(super) commit: String,
     /// The command that repeats the series.
@@ -72,7 +70,7 @@ pub(super) struct Outages {
 /// The verdict on a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum RunVerdict {
+pub(super) enum RunVerdict {
     /// Every fault has taken effect, and every check holds.
     Passed,
     /// The run proves nothing, for this reason.
@@ -82,7 +80,10 @@ pub enum RunVerdict {
 }
 
 /// Records a series in a folder. Several runners may do so at once.
-pub(super) fn append(folder: &Path, series: &SeriesReport) -> io::Result<()> {
+///
+/// # Errors
+/// Fails if a file cannot be read or written, or if `runs.jsonl` is malformed.
+pub fn append(folder: &Path, series: &SeriesReport) -> io::Result<()> {
     let (records, page) = (folder.join("runs.jsonl"), folder.join("RESULTS.md"));
     let mut file = fs::File::options().append(true).create(true).open(&records)?;
     file.lock()?;
@@ -113,9 +114,8 @@ fn render(all: &[SeriesReport]) -> String {
     let fresh = all.iter().filter(|series| series.lived_in_nodes.is_none());
     let passed = fresh.clone().filter(|series| series.has_passed()).map(|series| &series.runs);
     let bit_flips: u64 = passed.clone().flatten().map(|run| run.bit_flips).sum();
-    let streaks = passed.flat_map(|runs| {
-        runs.split(|run| !run.faults.contains(&Fault::Basic(FaultKind::PowerCutAll)))
-    });
+    let streaks =
+        passed.flat_map(|runs| runs.split(|run| !run.faults.contains(&Fault::PowerCutAll)));
     format!(
         "{INTRODUCTION}\n## Faults\n\n{}{}\n\
          - Power cuts of one whole cluster in a row, without a loss: **{}**\n\

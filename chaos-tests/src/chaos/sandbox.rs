@@ -12,8 +12,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::options::RunnerOptions;
-use super::plan::{Fault, FaultKind, FaultLayer, GrayFault, LivedInFault};
+use super::options::ChaosOptions;
+use super::plan::{Fault, FaultLayer};
 use super::{say, slow_syncs, text};
 use crate::power;
 use crate::processes::run_tool;
@@ -100,40 +100,39 @@ impl Sandbox {
     }
 
     /// Returns this sandbox without the libraries and names that these options do not need.
-    pub(super) fn for_series(&self, options: &RunnerOptions) -> Self {
+    pub(super) fn for_series(&self, options: &ChaosOptions) -> Self {
         let faults = &options.faults;
-        let has = |kind| faults.contains(&Fault::Gray(kind));
+        let has = |kind| faults.contains(&kind);
         let mut sandbox = Self { is_lived_in: options.lived_in, ..self.clone() };
-        if !faults.contains(&Fault::Basic(FaultKind::ClockJump)) {
+        if !has(Fault::ClockJump) {
             sandbox.faketime_library = None;
         }
-        if !options.lived_in && !has(GrayFault::SlowSync) && !has(GrayFault::SlowSnapshot) {
+        if !options.lived_in && !has(Fault::SlowSync) && !has(Fault::SlowSnapshot) {
             sandbox.slow_sync_library = None;
         }
-        sandbox.has_names &= has(GrayFault::SilentNameServer);
+        sandbox.has_names &= has(Fault::SilentNameServer);
         sandbox
     }
 
     /// Names the tool or privilege that a fault needs and this machine lacks.
     pub(super) fn obstacle(&self, fault: Fault) -> Option<&'static str> {
         let (is_possible, means) = match fault {
-            Fault::Basic(FaultKind::SlowLink) | Fault::LivedIn(LivedInFault::LongAbsence) => {
+            Fault::SlowLink | Fault::LongAbsence => {
                 (self.has_throttles, "root, network namespaces and `tc`")
             }
-            Fault::Basic(FaultKind::ClockJump) => (self.faketime_library.is_some(), "libfaketime"),
-            Fault::Gray(GrayFault::SlowSync | GrayFault::SlowSnapshot) => {
+            Fault::ClockJump => (self.faketime_library.is_some(), "libfaketime"),
+            Fault::SlowSync | Fault::SlowSnapshot => {
                 (self.slow_sync_library.is_some(), "a C compiler")
             }
-            Fault::Gray(GrayFault::SilentNameServer) if !self.has_names => {
+            Fault::SilentNameServer if !self.has_names => {
                 (false, "root, network namespaces and /etc/resolv.conf")
             }
-            Fault::Gray(GrayFault::HungDisk | GrayFault::HungDevice)
-            | Fault::Basic(
-                FaultKind::PowerCut
-                | FaultKind::PowerCutAll
-                | FaultKind::FullDisk
-                | FaultKind::FsyncError,
-            ) => (self.has_disks, "root, loop devices, ext4 and python3"),
+            Fault::HungDisk
+            | Fault::HungDevice
+            | Fault::PowerCut
+            | Fault::PowerCutAll
+            | Fault::FullDisk
+            | Fault::FsyncError => (self.has_disks, "root, loop devices, ext4 and python3"),
             _ if fault.layer() == FaultLayer::Network => {
                 (self.has_filters, "root, network namespaces and `nft`")
             }

@@ -14,9 +14,8 @@ use serde_json::{Value, json};
 use super::faults::{InjectedFault, LOG_REFUSED};
 use super::lived_in::{self, stock::Stock};
 use super::liveness::{LivenessRun, Probes, wait_until_serving};
-use super::options::{Goal, RunnerOptions};
-use super::plan::Fault::{Basic, Gray, LivedIn};
-use super::plan::{self, FaultKind, GrayFault, LivedInFault, ScheduledRun};
+use super::options::{ChaosOptions, Goal};
+use super::plan::{self, Fault, ScheduledRun};
 use super::results::RunVerdict::{self, Failed, Invalid, Passed};
 use super::results::{Outages, RunReport, SeriesReport};
 use super::sandbox::Sandbox;
@@ -33,7 +32,7 @@ const HOME_MOVE: &str = "/a/skep/spread/move";
 const HOME_MOVE_LIMIT: Duration = Duration::from_secs(480);
 
 struct Series<'a> {
-    options: &'a RunnerOptions,
+    options: &'a ChaosOptions,
     testbed: Testbed,
     owners: Vec<SiteOwner>,
     workloads: Vec<Arc<Workload>>,
@@ -41,7 +40,7 @@ struct Series<'a> {
 
 /// Runs one series, and counts its runs towards the goal.
 pub(super) async fn run(
-    options: &RunnerOptions,
+    options: &ChaosOptions,
     sandbox: &Sandbox,
     seed: u64,
     goal: &mut Goal,
@@ -70,7 +69,7 @@ pub(super) async fn run(
     }
     let command = options.repeating_command(seed, runs.len());
     let lived_in_nodes = options.lived_in.then(|| options.node_count());
-    SeriesReport { commit: options.basic.commit.clone(), command, runs, lived_in_nodes }
+    SeriesReport { commit: options.commit.clone(), command, runs, lived_in_nodes }
 }
 
 impl Series<'_> {
@@ -81,13 +80,13 @@ impl Series<'_> {
         runs: &mut Vec<RunReport>,
     ) -> Result<(), RunVerdict> {
         let options = self.options;
-        self.testbed.is_spread = options.basic.grow;
+        self.testbed.is_spread = options.grow;
         self.testbed.is_encrypted = options.encrypt;
-        self.testbed.delay = options.delay;
+        self.testbed.delay = options.delay.map(Duration::from_millis);
         self.testbed.form(options.node_count()).await.map_err(Invalid)?;
         let client = &self.testbed.hosts[0].client;
         self.owners.push(workload::prepare_series(client).await.map_err(Invalid)?);
-        if options.basic.grow {
+        if options.grow {
             self.owners.extend(SiteOwner::with_homes(client).await.map_err(Invalid)?);
         }
         let stock = if options.lived_in {
@@ -98,12 +97,12 @@ impl Series<'_> {
         let plans = plan::schedule(seed, options.faults.clone(), options.liveness);
         for (number, plan) in (1..=options.series_runs()).zip(plans) {
             let is_full = self.testbed.hosts.len() == NODES_MAX;
-            if goal.is_reached() || (is_full && plan.faults.contains(&Basic(FaultKind::Join))) {
+            if goal.is_reached() || (is_full && plan.faults.contains(&Fault::Join)) {
                 break;
             }
             let mut faults = plan.faults.clone();
             if self.grows() {
-                faults.insert(0, Basic(FaultKind::Join));
+                faults.insert(0, Fault::Join);
             }
             let (began, mut record) = (Instant::now(), RunReport::new(&faults));
             let result = self.run_one(&plan, &mut record).await;
@@ -162,17 +161,11 @@ impl Series<'_> {
             self.testbed.operate("scrub --wait").await.map_err(Failed)?;
         }
         verdict::cluster_is_whole(&self.testbed).await.map_err(Failed)?;
-        for fault in faults
-            .iter()
-            .filter(|fault| fault.bites_late() && fault.kind != Basic(FaultKind::Drain))
+        for fault in faults.iter().filter(|fault| fault.bites_late() && fault.kind != Fault::Drain)
         {
             fault.wait_for_bite(&self.testbed, &workload).await.map_err(Invalid)?;
         }
-        let harmful = [
-            Basic(FaultKind::FlipLog),
-            Basic(FaultKind::ShortenLog),
-            Basic(FaultKind::RollBackDisk),
-        ];
+        let harmful = [Fault::FlipLog, Fault::ShortenLog, Fault::RollBackDisk];
         let is_harmed = plan.faults.iter().any(|fault| harmful.contains(fault));
         require(
             is_harmed || self.refused_logs() == refused_logs,
@@ -183,7 +176,7 @@ impl Series<'_> {
 
     /// Returns true if a node joins in the next run, in addition to its faults.
     fn grows(&self) -> bool {
-        self.options.basic.grow && self.testbed.hosts.len() < *GROWTH.end()
+        self.options.grow && self.testbed.hosts.len() < *GROWTH.end()
     }
 
     fn refused_logs(&self) -> usize {
@@ -201,7 +194,7 @@ impl Series<'_> {
         let work = async |count| {
             eventually("enough work", async || workload.has_done(count)).await.map_err(Invalid)
         };
-        let operations = self.options.basic.operations;
+        let operations = self.options.operations;
         work(operations / 3).await?;
         let before = self.testbed.status().await.map_err(Failed)?;
         let victims = self.victims(plan, &before, random);
@@ -210,7 +203,7 @@ impl Series<'_> {
         if self.grows() {
             self.testbed.add_node().await.map_err(Failed)?;
         }
-        let home_move = if self.options.basic.grow { self.begin_home_move().await? } else { None };
+        let home_move = if self.options.grow { self.begin_home_move().await? } else { None };
         let began = Instant::now();
         let faults = if judges_liveness {
             let outages = record.outages.insert(Outages::default());
@@ -225,7 +218,7 @@ impl Series<'_> {
             self.finish_home_move(request).await.map_err(Failed)?;
         }
         self.judge_recovery(workload, began, record).await.map_err(Failed)?;
-        if let Some(drain) = faults.iter().find(|fault| fault.kind == Basic(FaultKind::Drain)) {
+        if let Some(drain) = faults.iter().find(|fault| fault.kind == Fault::Drain) {
             drain.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
             let line = format!("node undrain {}", self.testbed.hosts[drain.victim].name);
             self.testbed.operate(&line).await.map_err(Failed)?;
@@ -277,7 +270,7 @@ impl Series<'_> {
         if let Some((probes, outages)) = probes {
             probes.finish(&mut outages.alone_ms).await?;
         }
-        if record.faults.contains(&Basic(FaultKind::FullDisk)) {
+        if record.faults.contains(&Fault::FullDisk) {
             return Ok(());
         }
         lived_in::check_room(&self.testbed, workload)
@@ -303,7 +296,7 @@ impl Series<'_> {
             }
             faults.push(fault);
         }
-        if plan.faults == [Basic(FaultKind::KillTwo)] {
+        if plan.faults == [Fault::KillTwo] {
             for host in &mut self.testbed.hosts {
                 if host.is_running() {
                     wait_until_serving(host).await.map_err(Failed)?;
@@ -311,7 +304,7 @@ impl Series<'_> {
             }
         }
         // Nothing happens while all nodes are without power.
-        if !plan.faults.contains(&Basic(FaultKind::PowerCutAll)) {
+        if !plan.faults.contains(&Fault::PowerCutAll) {
             tokio::time::sleep(hold).await;
         }
         for fault in faults.iter().rev() {
@@ -327,10 +320,8 @@ impl Series<'_> {
         victims.shuffle(random);
         let groups: &[Option<&str>] = match plan.faults[..] {
             // Only a member of the busy group falls far enough behind.
-            [Gray(GrayFault::SlowSnapshot) | LivedIn(LivedInFault::LongAbsence)] => {
-                &[Some(DATASOURCE)]
-            }
-            [Gray(GrayFault::ClosedPort)] => &[Some(DATASOURCE), Some("system")],
+            [Fault::SlowSnapshot | Fault::LongAbsence] => &[Some(DATASOURCE)],
+            [Fault::ClosedPort] => &[Some(DATASOURCE), Some("system")],
             _ => &[Some(DATASOURCE), Some("system"), None],
         };
         let group = groups.choose(random).copied().flatten();

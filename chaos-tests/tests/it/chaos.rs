@@ -1,16 +1,17 @@
 //! A short fixed set of chaos runs, and tests of the runner's own judgement.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use clap::{Parser, ValueEnum};
-use serde_json::json;
+use serde_json::{Value, json};
 use skep_chaos_tests::chaos::history::KeyAction::{
     self, Append, Clear, Insert, Lacks, Read, Remove, Replace, Write,
 };
 use skep_chaos_tests::chaos::history::{KeyOperation, is_linearizable};
-use skep_chaos_tests::chaos::options::{ChaosOptions, RunnerOptions};
-use skep_chaos_tests::chaos::plan::{self, FaultKind};
-use skep_chaos_tests::chaos::results::{self, RunRecord, RunVerdict, SeriesRecord};
+use skep_chaos_tests::chaos::options::ChaosOptions;
+use skep_chaos_tests::chaos::plan::{self, Fault, LivenessRuns};
+use skep_chaos_tests::chaos::results;
 use skep_chaos_tests::cluster::ONE_AT_A_TIME;
 use skep_chaos_tests::power::is_skipped;
 use skep_chaos_tests::processes::skep_binary;
@@ -145,9 +146,10 @@ fn histories_may_apply_an_unanswered_write_once_or_never() {
 
 #[test]
 fn plans_cover_every_fault_and_overlap_only_different_layers() {
-    let all = FaultKind::value_variants();
+    let all = Fault::value_variants();
     for seed in 0..20 {
-        let runs: Vec<_> = plan::runs(seed, all).take(all.len()).collect();
+        let runs: Vec<_> =
+            plan::schedule(seed, all.to_vec(), LivenessRuns::Some).take(all.len()).collect();
         let covered: BTreeSet<_> = runs.iter().flat_map(|run| &run.faults).collect();
         assert_eq!(covered.len(), all.len());
         assert!(runs.iter().any(|run| run.faults.len() > 1));
@@ -160,15 +162,20 @@ fn the_printed_command_repeats_the_plan() {
     let first = ChaosOptions::parse_from(["chaos", "--fault", "pause,lossy-link,kill"]);
     let again = ChaosOptions::parse_from(first.repeating_command(7, 30).split(' ').skip(2));
     assert_eq!((again.runs, again.series), (Some(30), 30));
-    let repeated = plan::runs(again.seed.unwrap(), &again.fault);
-    assert!(plan::runs(7, &first.fault).take(30).eq(repeated.take(30)));
+    let repeated = plan::schedule(again.seed.unwrap(), again.faults, again.liveness);
+    assert!(plan::schedule(7, first.faults, first.liveness).take(30).eq(repeated.take(30)));
 }
 
 #[test]
 fn the_printed_command_keeps_gray_failures_and_the_choice_of_liveness_runs() {
     let line = "cargo xtask chaos --seed 7 --runs 2 --series 2 --operations 9 --nodes 3 \
                 --delay 20 --liveness all --fault hung-disk,kill";
-    assert_eq!(RunnerOptions::parse_from(line.split(' ').skip(2)).repeating_command(7, 2), line);
+    assert_eq!(ChaosOptions::parse_from(line.split(' ').skip(2)).repeating_command(7, 2), line);
+}
+
+fn record_series(folder: &Path, commit: &str, runs: &[Value]) {
+    let series = json!({"commit": commit, "command": "again", "runs": runs});
+    results::append(folder, &serde_json::from_value(series).unwrap()).unwrap();
 }
 
 #[test]
@@ -183,15 +190,14 @@ fn results_give_the_longest_outage_of_each_fault() {
     let runs = [run(4_200, None), run(900, Some(2_500))];
     let earlier = json!({"commit": "aaa", "command": "again", "runs": runs});
     std::fs::write(folder.path().join("runs.jsonl"), format!("{earlier}\n")).unwrap();
-    let series = SeriesRecord { commit: "bbb".into(), command: "again".into(), runs: Vec::new() };
-    results::add(folder.path(), &series).unwrap();
+    record_series(folder.path(), "bbb", &[]);
     let page = std::fs::read_to_string(folder.path().join("RESULTS.md")).unwrap();
     assert!(page.contains("| hung-disk | 2 | 4.2 s | 1 | 2.5 s |"), "{page}");
 }
 
 #[test]
 fn the_printed_command_keeps_a_cluster_lived_in() {
-    let options = RunnerOptions::parse_from(["chaos", "--lived-in", "--fault", "lost-index,kill"]);
+    let options = ChaosOptions::parse_from(["chaos", "--lived-in", "--fault", "lost-index,kill"]);
     let command = options.repeating_command(7, 2);
     assert!(command.ends_with("--operations 300 --lived-in --fault lost-index,kill"), "{command}");
 }
@@ -211,8 +217,7 @@ fn results_show_lived_in_clusters_apart_and_by_size() {
     };
     let earlier = [series(3, 72, 41_000), series(3, 70, 30_000), series(6, 71, 25_000)];
     std::fs::write(folder.path().join("runs.jsonl"), earlier.concat()).unwrap();
-    let series = SeriesRecord { commit: "bbb".into(), command: "again".into(), runs: Vec::new() };
-    results::add(folder.path(), &series).unwrap();
+    record_series(folder.path(), "bbb", &[]);
     let page = std::fs::read_to_string(folder.path().join("RESULTS.md")).unwrap();
     for part in [
         "| 3 | lost-index | 2 | 10 | 0 | 2 | 0 | 0 | 70 % | 30 MiB | 2.5 s | 41.0 s |",
@@ -230,13 +235,13 @@ fn results_accumulate_and_keep_the_seeded_bugs() {
     let page = folder.path().join("RESULTS.md");
     std::fs::write(&page, "## Seeded bugs\n\na table\n").unwrap();
     for (commit, verdict, count) in
-        [("aaa", RunVerdict::Passed, 2), ("bbb", RunVerdict::Invalid("no bite".into()), 3)]
+        [("aaa", json!("passed"), 2), ("bbb", json!({"invalid": "no bite"}), 3)]
     {
-        let run =
-            RunRecord { operations: 10, verdict, ..RunRecord::new(&[FaultKind::PowerCutAll]) };
-        let series =
-            SeriesRecord { commit: commit.into(), command: "again".into(), runs: vec![run; count] };
-        results::add(folder.path(), &series).unwrap();
+        let run = json!({
+            "faults": ["power-cut-all"], "operations": 10, "unknown": 0, "bit_flips": 0,
+            "verdict": verdict,
+        });
+        record_series(folder.path(), commit, &vec![run; count]);
     }
     let page = std::fs::read_to_string(page).unwrap();
     for part in

@@ -1,4 +1,4 @@
-//! Begins, proves and ends the gray failures. None of them needs a failpoint.
+//! Begins and proves the gray failures. None of them needs a failpoint.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,8 +7,7 @@ use std::ops::Range;
 use rand::Rng;
 use rand::rngs::StdRng;
 
-use super::{PAUSE_NOTICED, block_one_way};
-use crate::chaos::plan::GrayFault;
+use super::PAUSE_NOTICED;
 use crate::chaos::sandbox::freezer::FrozenDisk;
 use crate::chaos::testbed::{DATASOURCE, Host, LOG_ENTRIES_MAX, Testbed, named};
 use crate::chaos::{eventually, require, slow_syncs, text};
@@ -23,67 +22,40 @@ const SNAPSHOT_MILLISECONDS: u32 = 30_000;
 /// A file that each received snapshot has exactly once.
 const SNAPSHOT_FILE: &str = "*/groups/*incoming*/CURRENT";
 
-pub(super) async fn begin(
-    kind: GrayFault,
-    victim: usize,
-    testbed: &mut Testbed,
-    random: &mut StdRng,
-) -> Result<(), String> {
+pub(super) fn drop_large_packets(host: &Host) -> Result<(), String> {
+    let large = |end: &str| format!("tcp {end} {} meta length > 1400", host.rpc_port);
+    host.network()?.filter([&large("dport"), &large("sport")])
+}
+
+pub(super) fn freeze(host: &mut Host, disk: usize) -> Result<(), String> {
+    host.frozen_disk = Some(FrozenDisk::freeze(&host.disks[disk])?);
+    Ok(())
+}
+
+pub(super) fn delay_syncs(host: &Host, random: &mut StdRng) -> Result<(), String> {
+    let files = if random.random() { "*/system/node/*" } else { "*" };
+    slow_syncs::begin(host, files, random.random_range(SYNC_MILLISECONDS))
+}
+
+pub(super) fn restart_with_silent_name_server(host: &mut Host) -> Result<(), String> {
+    host.kill();
+    host.network()?.silence_first_name_server()?;
+    host.start()
+}
+
+pub(super) async fn delay_snapshots(testbed: &mut Testbed, victim: usize) -> Result<(), String> {
     let host = &mut testbed.hosts[victim];
-    match kind {
-        GrayFault::ClosedPort => block_one_way(host, true),
-        GrayFault::WrongMtu => {
-            let large = |end: &str| format!("tcp {end} {} meta length > 1400", host.rpc_port);
-            host.network()?.filter([&large("dport"), &large("sport")])
-        }
-        GrayFault::HungDisk | GrayFault::HungDevice => {
-            let disk = &host.disks[usize::from(kind == GrayFault::HungDevice)];
-            host.frozen_disk = Some(FrozenDisk::freeze(disk)?);
-            Ok(())
-        }
-        GrayFault::SlowSync => {
-            let files = if random.random() { "*/system/node/*" } else { "*" };
-            slow_syncs::begin(host, files, random.random_range(SYNC_MILLISECONDS))
-        }
-        GrayFault::SilentNameServer => {
-            host.kill();
-            host.network()?.silence_first_name_server()?;
-            host.start()
-        }
-        GrayFault::SlowSnapshot => {
-            host.kill();
-            slow_syncs::begin(host, SNAPSHOT_FILE, SNAPSHOT_MILLISECONDS)?;
-            wait_for_purge(testbed.neighbour(victim)).await?;
-            testbed.hosts[victim].start()
-        }
-    }
+    host.kill();
+    slow_syncs::begin(host, SNAPSHOT_FILE, SNAPSHOT_MILLISECONDS)?;
+    wait_for_purge(testbed.neighbour(victim)).await?;
+    testbed.hosts[victim].start()
 }
 
-pub(super) async fn has_bitten(kind: GrayFault, host: &Host) -> Result<bool, String> {
-    Ok(match kind {
-        GrayFault::ClosedPort | GrayFault::SilentNameServer | GrayFault::WrongMtu => {
-            host.network()?.dropped_packets()? > 0
-        }
-        GrayFault::HungDisk | GrayFault::HungDevice => {
-            let before = disk_waits(host)?;
-            tokio::time::sleep(PAUSE_NOTICED).await;
-            !before.is_disjoint(&disk_waits(host)?)
-        }
-        GrayFault::SlowSync | GrayFault::SlowSnapshot => slow_syncs::has_delayed_one(host),
-    })
-}
-
-pub(super) fn end(kind: GrayFault, host: &mut Host) -> Result<(), String> {
-    match kind {
-        GrayFault::ClosedPort | GrayFault::SilentNameServer | GrayFault::WrongMtu => {
-            host.network()?.remove_filter()
-        }
-        GrayFault::HungDisk | GrayFault::HungDevice => {
-            host.frozen_disk = None;
-            Ok(())
-        }
-        GrayFault::SlowSync | GrayFault::SlowSnapshot => slow_syncs::end(host),
-    }
+/// Returns true if a thread of the node stays in one wait for a disk.
+pub(super) async fn waits_for_disk(host: &Host) -> Result<bool, String> {
+    let before = disk_waits(host)?;
+    tokio::time::sleep(PAUSE_NOTICED).await;
+    Ok(!before.is_disjoint(&disk_waits(host)?))
 }
 
 /// Waits until the clients have pushed all current entries out of the datasource's log. Each

@@ -4,8 +4,7 @@ use std::fs;
 
 use super::files_below;
 use crate::chaos::lived_in::LOG_MIB;
-use crate::chaos::plan::LivedInFault;
-use crate::chaos::testbed::{DATASOURCE, Testbed, named};
+use crate::chaos::testbed::{DATASOURCE, Host, Testbed};
 use crate::chaos::workload::Workload;
 use crate::chaos::{eventually, require, slow_syncs, text};
 
@@ -15,79 +14,50 @@ const LINK_KILOBITS_PER_SECOND: u32 = 12_000;
 /// The delay of each read of a segment, at which the rebuild of a small index takes minutes.
 const READ_MILLISECONDS: u32 = 500;
 
-pub(super) async fn begin(
-    kind: LivedInFault,
-    victim: usize,
-    testbed: &mut Testbed,
-    workload: &Workload,
-) -> Result<(), String> {
+pub(super) async fn retire(testbed: &mut Testbed, victim: usize) -> Result<(), String> {
     let host = &mut testbed.hosts[victim];
-    match kind {
-        LivedInFault::ReplaceNode => {
-            // Releases before 0.3.0 can only remove a node.
-            let can_replace = host.skep("node replace --help").await.is_ok();
-            let verb = if can_replace { "replace" } else { "remove" };
-            let line = format!("node {verb} {} --yes", host.name);
-            host.kill();
-            testbed.operate(&line).await.map(drop)
-        }
-        LivedInFault::LostIndex => {
-            host.kill();
-            fs::remove_dir_all(host.device_folder().join("index")).map_err(text)?;
-            slow_syncs::begin_reads(host, "*.seg", READ_MILLISECONDS)?;
-            host.start()
-        }
-        LivedInFault::PolicyChange => {
-            testbed.operate("worker throttle pruning 1").await?;
-            set_policy(testbed, "keep-all").await
-        }
-        LivedInFault::LongAbsence => {
-            host.kill();
-            outgrow_log(workload).await?;
-            host.network()?.throttle_incoming(LINK_KILOBITS_PER_SECOND)?;
-            host.start()
-        }
-    }
+    // Releases before 0.3.0 can only remove a node.
+    let can_replace = host.skep("node replace --help").await.is_ok();
+    let verb = if can_replace { "replace" } else { "remove" };
+    let line = format!("node {verb} {} --yes", host.name);
+    host.kill();
+    testbed.operate(&line).await.map(drop)
 }
 
-pub(super) async fn has_bitten(
-    kind: LivedInFault,
-    victim: usize,
-    testbed: &Testbed,
-) -> Result<bool, String> {
+pub(super) async fn start_successor(testbed: &mut Testbed, victim: usize) -> Result<(), String> {
     let host = &testbed.hosts[victim];
-    Ok(match kind {
-        LivedInFault::ReplaceNode => named(&testbed.status().await?, "nodes", &host.name).is_null(),
-        LivedInFault::LostIndex => slow_syncs::has_delayed_one(host),
-        LivedInFault::PolicyChange => {
-            named(&testbed.status().await?, "datasources", DATASOURCE)["policy"] == "Keep all"
-        }
-        LivedInFault::LongAbsence => {
-            let files = files_below(&host.metadata_folder().join("groups"), &[".blob"]);
-            files.iter().any(|path| path.to_string_lossy().contains("incoming"))
-        }
-    })
+    host.erase()?;
+    testbed.join(host).await?;
+    testbed.hosts[victim].start()
 }
 
-pub(super) async fn end(
-    kind: LivedInFault,
-    victim: usize,
-    testbed: &mut Testbed,
-) -> Result<(), String> {
-    let host = &testbed.hosts[victim];
-    match kind {
-        LivedInFault::ReplaceNode => {
-            host.erase()?;
-            testbed.join(host).await?;
-            testbed.hosts[victim].start()
-        }
-        LivedInFault::LostIndex => slow_syncs::end_reads(host),
-        LivedInFault::PolicyChange => {
-            testbed.operate("worker throttle pruning default").await?;
-            set_policy(testbed, "none").await
-        }
-        LivedInFault::LongAbsence => host.network()?.remove_incoming_throttle(),
-    }
+pub(super) fn restart_without_index(host: &mut Host) -> Result<(), String> {
+    host.kill();
+    fs::remove_dir_all(host.device_folder().join("index")).map_err(text)?;
+    slow_syncs::begin_reads(host, "*.seg", READ_MILLISECONDS)?;
+    host.start()
+}
+
+pub(super) async fn change_policy(testbed: &Testbed) -> Result<(), String> {
+    testbed.operate("worker throttle pruning 1").await?;
+    set_policy(testbed, "keep-all").await
+}
+
+pub(super) async fn restore_policy(testbed: &Testbed) -> Result<(), String> {
+    testbed.operate("worker throttle pruning default").await?;
+    set_policy(testbed, "none").await
+}
+
+pub(super) async fn return_late(host: &mut Host, workload: &Workload) -> Result<(), String> {
+    host.kill();
+    outgrow_log(workload).await?;
+    host.network()?.throttle_incoming(LINK_KILOBITS_PER_SECOND)?;
+    host.start()
+}
+
+pub(super) fn receives_snapshot(host: &Host) -> bool {
+    let files = files_below(&host.metadata_folder().join("groups"), &[".blob"]);
+    files.iter().any(|path| path.to_string_lossy().contains("incoming"))
 }
 
 async fn set_policy(testbed: &Testbed, policy: &str) -> Result<(), String> {

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 use super::{STATUS_LIMIT, check_caught_up, probes};
 use crate::chaos::lived_in::{LOG_MIB, RECOVERY_LIMIT, STATUS_PAUSE};
 use crate::chaos::lived_in::{check_room, log_mib, state_mib};
-use crate::chaos::plan::LivedInFault;
+use crate::chaos::plan::Fault;
 use crate::chaos::testbed::{DATASOURCE, Testbed};
 use crate::chaos::workload::Workload;
 use crate::chaos::{WAIT_LIMIT, eventually, require};
@@ -22,25 +22,26 @@ const SURGE_BYTES: u64 = (2 * LOG_MIB) << 20;
 const STATES_RECEIVED_MAX: u64 = 3;
 
 pub(super) async fn check(
-    kind: LivedInFault,
+    kind: Fault,
     victim: usize,
     testbed: &Testbed,
     workload: &Workload,
 ) -> Result<(), String> {
     match kind {
         // A slow repair breaks no rule. The successor then joins in the middle of it.
-        LivedInFault::ReplaceNode => {
+        Fault::ReplaceNode => {
             timeout(WAIT_LIMIT, repair_leaves_room(testbed, workload)).await.unwrap_or(Ok(()))
         }
-        LivedInFault::LostIndex => serves_without_device(testbed, victim).await,
-        LivedInFault::PolicyChange => {
+        Fault::LostIndex => serves_without_device(testbed, victim).await,
+        Fault::PolicyChange => {
             workload.import.begin_surge();
             let kept_room = log_keeps_room(testbed, workload).await;
             let failure = workload.import.end_surge();
             kept_room?;
             failure.map_or(Ok(()), |failure| Err(format!("a write failed: {failure:?}")))
         }
-        LivedInFault::LongAbsence => catches_up(testbed, victim).await,
+        Fault::LongAbsence => catches_up(testbed, victim).await,
+        _ => Ok(()),
     }
 }
 
