@@ -2,7 +2,7 @@
 //!
 //! A *series* starts a new cluster and takes it through several *runs*. In each run, clients work
 //! while one to four faults overlap. The faults then end, and the oracle gives its verdict. In a
-//! *liveness run*, the cluster is also judged while the fault of a single node lasts.
+//! *liveness run*, the cluster is also judged while the fault of a node or a zone lasts.
 
 pub mod delay_proxy;
 mod faults;
@@ -13,6 +13,7 @@ mod name_servers;
 mod network;
 pub mod options;
 pub mod plan;
+mod racks;
 pub mod results;
 pub mod sandbox;
 mod series;
@@ -38,6 +39,9 @@ const WAIT_LIMIT: Duration = Duration::from_secs(120);
 pub async fn run(mut options: ChaosOptions, sandbox: &Sandbox) -> Result<bool, String> {
     if options.lived_in && !(sandbox.has_disks && sandbox.slow_sync_library.is_some()) {
         return Err("--lived-in needs root, loop devices, ext4, python3 and `cc`".to_owned());
+    }
+    if options.racks && !sandbox.has_disks {
+        return Err("--racks needs root, loop devices, ext4 and python3".to_owned());
     }
     let mut faults = options.wanted_faults();
     faults.retain(|fault| {

@@ -7,6 +7,7 @@ mod bit_flips;
 mod gray;
 mod lived_in;
 mod lost_writes;
+mod racks;
 
 use std::fs;
 use std::time::Duration;
@@ -140,6 +141,10 @@ impl InjectedFault {
             Fault::LostIndex => lived_in::restart_without_index(host)?,
             Fault::PolicyChange => lived_in::change_policy(testbed).await?,
             Fault::LongAbsence => lived_in::return_late(host, workload).await?,
+            Fault::ZonePowerCut => racks::cut_power(testbed, victim)?,
+            Fault::ZonePartition => racks::cut_off(testbed, victim)?,
+            Fault::SmallJoin => self.victim = racks::join_small_node(testbed, victim).await?,
+            Fault::AddDisk => racks::add_disk(testbed, victim).await?,
         }
         Ok(())
     }
@@ -152,7 +157,10 @@ impl InjectedFault {
             _ if !testbed.hosts[self.victim].is_running() => true,
             Fault::OneWayPartition => self.blocks_incoming,
             Fault::SilentNameServer | Fault::HungDevice => false,
-            kind => kind.is_gray() || matches!(kind, Fault::Pause | Fault::Partition),
+            kind => {
+                kind.is_gray()
+                    || matches!(kind, Fault::Pause | Fault::Partition | Fault::ZonePartition)
+            }
         }
     }
 
@@ -198,7 +206,7 @@ impl InjectedFault {
         let device = async || host.status().await.map(|status| device_of(&status, host).clone());
         let shards = |device: &Value| device["shards"].as_u64().unwrap_or(0);
         Ok(match self.kind {
-            Fault::Kill | Fault::PowerCut | Fault::PowerCutAll => {
+            Fault::Kill | Fault::PowerCut | Fault::PowerCutAll | Fault::ZonePowerCut => {
                 workload.was_cut_off_from(self.victim)
             }
             Fault::KillTwo => {
@@ -214,7 +222,8 @@ impl InjectedFault {
             | Fault::LossyLink
             | Fault::ClosedPort
             | Fault::SilentNameServer
-            | Fault::WrongMtu => host.network()?.dropped_packets()? > 0,
+            | Fault::WrongMtu
+            | Fault::ZonePartition => host.network()?.dropped_packets()? > 0,
             Fault::SlowLink => host.network()?.delayed_packets()? > 0,
             Fault::FullDisk => {
                 self.sustain(testbed)?;
@@ -235,7 +244,8 @@ impl InjectedFault {
                 let device = device().await?;
                 device["state"] != "silent" && 2 * shards(&device) < shards(&self.device_before)
             }
-            Fault::Join => shards(&device().await?) > 0,
+            Fault::Join | Fault::SmallJoin => shards(&device().await?) > 0,
+            Fault::AddDisk => racks::uses_newest_disk(&host.status().await?, host),
             Fault::ProfileChange => {
                 let chunk = host.skep(&format!("debug chunk --path {WITNESS}")).await?;
                 chunk.contains(&format!("in code {}", self.profile))
@@ -299,7 +309,14 @@ impl InjectedFault {
             Fault::LostIndex => slow_syncs::end_reads(host)?,
             Fault::PolicyChange => lived_in::restore_policy(testbed).await?,
             Fault::LongAbsence => host.network()?.remove_incoming_throttle()?,
-            Fault::FlipSegment | Fault::Drain | Fault::Join | Fault::ProfileChange => {}
+            Fault::ZonePowerCut => racks::restore_power(testbed, self.victim).await?,
+            Fault::ZonePartition => racks::reconnect(testbed, self.victim)?,
+            Fault::FlipSegment
+            | Fault::Drain
+            | Fault::Join
+            | Fault::ProfileChange
+            | Fault::SmallJoin
+            | Fault::AddDisk => {}
         }
         Ok(())
     }

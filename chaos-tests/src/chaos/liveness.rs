@@ -1,4 +1,4 @@
-//! Judges a cluster while the fault of one node lasts.
+//! Judges a cluster while the fault of one node or zone lasts.
 //!
 //! Ending a fault also ends whatever outage it has caused, so the checks after a run cannot see
 //! one. Here the fault stays until the rules of [`probes`] and [`status`] have been checked.
@@ -17,6 +17,7 @@ use serde_json::Value;
 
 use super::faults::InjectedFault;
 use super::plan::Fault;
+use super::racks::OldFiles;
 use super::results::Outages;
 use super::results::RunVerdict::{self, Failed, Invalid};
 use super::testbed::{DATASOURCE, Host, Testbed, rows};
@@ -34,11 +35,14 @@ const FURTHER_KILL_PROBABILITY: f64 = 0.7;
 const FURTHER_KILL_HOLD: Duration = Duration::from_secs(5);
 /// The entries by which a node that has caught up may trail under steady writes.
 const CAUGHT_UP_LAG: u64 = 100;
+/// The size of a file that each healthy node writes while a zone is down. It has two chunks.
+const LARGE_FILE_BYTES: usize = (4 << 20) + probes::FILE_BYTES;
 
-/// A run with a single faulty node.
+/// A run with a single faulty node, or with that node's whole zone.
 pub(super) struct LivenessRun<'a> {
     pub(super) testbed: &'a mut Testbed,
     pub(super) workload: &'a Workload,
+    pub(super) old_files: &'a OldFiles,
     pub(super) random: &'a mut StdRng,
     pub(super) outages: &'a mut Outages,
     pub(super) victim: usize,
@@ -69,8 +73,8 @@ impl LivenessRun<'_> {
         kind: Fault,
         before: &Value,
     ) -> Result<InjectedFault, RunVerdict> {
-        let faulty = (kind != Fault::PolicyChange).then_some(self.victim);
-        let probes = Probes::start(self.testbed, faulty.as_slice());
+        let faulty = self.faulty(kind);
+        let probes = Probes::start(self.testbed, &faulty);
         let fault = match self.begin(kind, before).await {
             Ok(fault) => fault,
             Err(why) => {
@@ -80,22 +84,39 @@ impl LivenessRun<'_> {
             }
         };
         let judged = self.check_rules(&fault, probes).await;
-        let probes = Probes::start(self.testbed, faulty.as_slice());
+        let probes = Probes::start(self.testbed, &faulty);
         let judged = match judged {
             Ok(()) => self.wait_for_return_despite(kind).await,
             broken => broken,
         };
         // End the fault in any case, or the victim's clients would hang.
         let ended = fault.end(self.testbed).await;
-        let name = &self.testbed.hosts[self.victim].name;
-        judged.map_err(|why| match faulty {
-            Some(_) => Failed(format!("while {name} was faulty, {why}")),
-            None => Failed(why),
+        let Host { name, zone, .. } = &self.testbed.hosts[self.victim];
+        judged.map_err(|why| match faulty.len() {
+            0 => Failed(why),
+            1 => Failed(format!("while {name} was faulty, {why}")),
+            _ => Failed(format!("while zone {zone} was down, {why}")),
         })?;
         ended.map_err(Invalid)?;
         self.testbed.wait_until_ready().await.map_err(Failed)?;
         probes.finish(&mut self.outages.alone_ms).await.map_err(Failed)?;
         Ok(fault)
+    }
+
+    /// Returns the indexes of the hosts that a fault excuses from the rules.
+    fn faulty(&self, kind: Fault) -> Vec<usize> {
+        match kind {
+            Fault::PolicyChange => Vec::new(),
+            _ if kind.hits_zone() => self.testbed.zone_of(self.victim),
+            _ => vec![self.victim],
+        }
+    }
+
+    /// Returns the indexes of the hosts that are neither faulty nor the victim.
+    fn healthy(&self, kind: Fault) -> Vec<usize> {
+        let faulty = self.faulty(kind);
+        let others = (0..self.testbed.hosts.len()).filter(|index| *index != self.victim);
+        others.filter(|index| !faulty.contains(index)).collect()
     }
 
     async fn begin(&mut self, kind: Fault, before: &Value) -> Result<InjectedFault, String> {
@@ -118,12 +139,16 @@ impl LivenessRun<'_> {
         let began = Instant::now();
         let coped = lived_in::check(fault.kind, self.victim, self.testbed, self.workload).await;
         self.hold(fault, began + STATUS_LIMIT - STATUS_WINDOW).await?;
-        let admitted =
-            if fault.prevents_voting(self.testbed) { self.check_statuses().await } else { Ok(()) };
+        let admitted = if fault.prevents_voting(self.testbed) {
+            self.check_statuses(fault.kind).await
+        } else {
+            Ok(())
+        };
         self.hold(fault, began + STATUS_LIMIT).await?;
         let served = probes.finish(&mut self.outages.alone_ms).await;
+        let kept = if fault.kind.hits_zone() { self.check_files(fault.kind).await } else { Ok(()) };
         let broken: Vec<String> =
-            [served, admitted, coped].into_iter().filter_map(Result::err).collect();
+            [served, admitted, coped, kept].into_iter().filter_map(Result::err).collect();
         require(broken.is_empty(), broken.join("; and "))?;
         if self.random.random_bool(FURTHER_KILL_PROBABILITY) {
             self.kill_if_one_can_fail(fault).await?;
@@ -139,16 +164,35 @@ impl LivenessRun<'_> {
         Ok(())
     }
 
+    /// Checks that the healthy nodes read every old file, and that each writes a large one.
+    async fn check_files(&self, kind: Fault) -> Result<(), String> {
+        let healthy: Vec<&Host> =
+            self.healthy(kind).into_iter().map(|index| &self.testbed.hosts[index]).collect();
+        let limit = Duration::from_secs(probes::OUTAGE_SECONDS_MAX);
+        self.old_files.check(&healthy, limit).await?;
+        for host in healthy {
+            let what = format!("{} to write and read a large file", host.name);
+            try_wait_for(&what, limit, async || {
+                probes::write_and_read(&host.client, "large", LARGE_FILE_BYTES).await
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
     /// Checks the status of every healthy node.
-    async fn check_statuses(&self) -> Result<(), String> {
-        let victim = &self.testbed.hosts[self.victim].name;
-        let healthy = self.testbed.hosts.iter().filter(|host| host.name != *victim);
-        let checks = healthy.map(|host| async move {
+    async fn check_statuses(&self, kind: Fault) -> Result<(), String> {
+        let hosts = &self.testbed.hosts;
+        let faulty = &self.faulty(kind);
+        let checks = self.healthy(kind).into_iter().map(|index| async move {
+            let host = &hosts[index];
             let what =
                 format!("a true status on {}, up to {STATUS_LIMIT:?} after the fault", host.name);
             try_wait_for(&what, STATUS_WINDOW, async || {
                 let seen = host.status().await?;
-                status::admits_loss_of(&seen, victim)
+                faulty
+                    .iter()
+                    .try_for_each(|lost| status::admits_loss_of(&seen, &hosts[*lost].name))
                     .map_err(|why| format!("{why}: {}", status::summary(&seen)))
             })
             .await
@@ -158,17 +202,18 @@ impl LivenessRun<'_> {
 
     /// Takes the status at its word, preferably by killing a leader, and starts that node again.
     async fn kill_if_one_can_fail(&mut self, fault: &InjectedFault) -> Result<(), String> {
-        let seen = self.testbed.neighbour(self.victim).status().await?;
+        let healthy = self.healthy(fault.kind);
+        let any = *healthy.choose(self.random).ok_or("no node is healthy")?;
+        let seen = self.testbed.hosts[any].status().await?;
         if status::can_fail(&seen).unwrap_or(0) == 0 {
             return Ok(());
         }
-        let count = self.testbed.hosts.len();
-        let any = (self.victim + self.random.random_range(1..count)) % count;
         let group = [Some(DATASOURCE), Some("system"), None].choose(self.random).copied().flatten();
         let leader = group.and_then(|group| self.testbed.leader(&seen, group));
-        let further = leader.filter(|leader| *leader != self.victim).unwrap_or(any);
+        let further = leader.filter(|leader| healthy.contains(leader)).unwrap_or(any);
         self.testbed.hosts[further].kill();
-        let probes = Probes::start(self.testbed, &[self.victim, further]);
+        let faulty = [self.faulty(fault.kind), vec![further]].concat();
+        let probes = Probes::start(self.testbed, &faulty);
         self.hold(fault, Instant::now() + FURTHER_KILL_HOLD).await?;
         let served = probes.finish(self.outages.after_kill_ms.insert(0)).await;
         let host = &mut self.testbed.hosts[further];

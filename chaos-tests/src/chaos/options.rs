@@ -5,15 +5,15 @@ use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum};
 
-use super::lived_in;
 use super::plan::{Fault, FaultLayer, LivenessRuns};
 use super::results::RunReport;
 use super::testbed::{GROWTH, NODES, NODES_MAX};
+use super::{lived_in, racks};
 
 /// The number of runs on one cluster, unless the options name another. Every fault gets a turn.
 const SERIES_RUNS: u64 = 30;
-/// The default of `--operations` on a lived-in cluster, whose clients are paced.
-const LIVED_IN_OPERATIONS: &str = "300";
+/// The default of `--operations` on small disks, where the clients are paced.
+const PACED_OPERATIONS: &str = "300";
 const CAMPAIGN_POWER_CUTS: u64 = 100;
 const CAMPAIGN_BIT_FLIPS: u64 = 1_000;
 
@@ -42,6 +42,9 @@ pub struct ChaosOptions {
     /// Begin with well-filled, slow disks and a large state, by default on 3 nodes
     #[arg(long, conflicts_with_all = ["grow", "campaign"])]
     pub lived_in: bool,
+    /// Run nine nodes in three zones, with unequal disks that are 60 % full
+    #[arg(long, conflicts_with_all = ["nodes", "grow", "lived_in", "campaign"])]
+    pub racks: bool,
     /// The runs in which service and status are judged while the fault lasts
     #[arg(long, value_name = "RUNS", default_value = "some")]
     pub liveness: LivenessRuns,
@@ -60,7 +63,8 @@ pub struct ChaosOptions {
     pub series: u64,
     /// The number of answered operations below which a run is invalid
     #[arg(long, value_name = "N", default_value_t = 3_400)]
-    #[arg(default_value_if("lived_in", "true", LIVED_IN_OPERATIONS))]
+    #[arg(default_value_if("lived_in", "true", PACED_OPERATIONS))]
+    #[arg(default_value_if("racks", "true", PACED_OPERATIONS))]
     pub operations: usize,
     /// Continue with a new cluster after a run that did not pass
     #[arg(long)]
@@ -109,6 +113,9 @@ impl ChaosOptions {
         if self.grow {
             return *GROWTH.start();
         }
+        if self.racks {
+            return racks::NODES;
+        }
         let default = if self.faults.contains(&Fault::KillTwo) {
             NODES_MAX
         } else if self.lived_in {
@@ -126,6 +133,14 @@ impl ChaosOptions {
             _ if fault.is_lived_in() && self.liveness == LivenessRuns::None => {
                 Some("a series without --liveness none")
             }
+            _ if fault.needs_racks() && !self.racks => Some("--racks"),
+            _ if fault.hits_zone() => None,
+            // Paced clients would need too long to fill the log, and the others change the layout.
+            (Fault::SlowSnapshot | Fault::Drain | Fault::Join | Fault::ProfileChange, _)
+                if self.racks =>
+            {
+                Some("a series without --racks")
+            }
             // No node could catch up if even the smallest snapshot outlasted the log.
             (Fault::SlowSnapshot, _) if self.lived_in => Some("a larger log"),
             // These would not fit on the disks, or would leave them emptier.
@@ -142,7 +157,7 @@ impl ChaosOptions {
             (Fault::Drain | Fault::Join, _) if self.node_count() < NODES => {
                 Some("more than three nodes")
             }
-            (Fault::KillTwo, false) => Some("six nodes"),
+            (Fault::KillTwo, false) if !self.racks => Some("six nodes"),
             (Fault::Join, true) => Some("fewer than six nodes"),
             // The other profiles survive the loss of fewer nodes.
             (Fault::ProfileChange, true)
@@ -181,6 +196,9 @@ impl ChaosOptions {
         );
         if self.lived_in {
             command += " --lived-in";
+        }
+        if self.racks {
+            command += " --racks";
         }
         if self.encrypt {
             command += " --encrypt";

@@ -92,6 +92,14 @@ pub enum Fault {
     PolicyChange,
     /// A node misses more than the log holds, and returns over a slow link
     LongAbsence,
+    /// All nodes of a zone lose power at once
+    ZonePowerCut,
+    /// A zone exchanges no packet with the others
+    ZonePartition,
+    /// A node with one small disk joins a zone
+    SmallJoin,
+    /// A node gets another disk
+    AddDisk,
 }
 
 /// The part of the system that a fault hits. Faults begin in this order.
@@ -127,13 +135,25 @@ pub fn schedule(
     let mut random = StdRng::seed_from_u64(seed);
     let mut leading = faults.clone();
     leading.shuffle(&mut random);
-    // Even a short series on a lived-in cluster meets the faults that it is made for.
-    leading.sort_by_key(|fault| !fault.is_lived_in());
+    // Even a short series on a lived-in cluster or on racks meets the faults that it is made for.
+    leading.sort_by_key(|fault| !fault.is_lived_in() && !fault.needs_racks());
     leading.into_iter().cycle().map(move |first| {
         let mut chosen = vec![first];
-        if liveness == LivenessRuns::All || first.is_gray() || first.is_lived_in() {
+        if liveness == LivenessRuns::All
+            || first.is_gray()
+            || first.is_lived_in()
+            || first.hits_zone()
+        {
             let judges_liveness = liveness != LivenessRuns::None;
             return ScheduledRun { faults: chosen, seed: random.random(), judges_liveness };
+        }
+        if first.needs_racks() {
+            // While shards move to new hardware, a zone's loss may cause an outage, but no harm.
+            let of_zones: Vec<Fault> = faults.iter().copied().filter(|it| it.hits_zone()).collect();
+            if random.random() {
+                chosen.extend(of_zones.choose(&mut random));
+            }
+            return ScheduledRun { faults: chosen, seed: random.random(), judges_liveness: false };
         }
         for (layer, probability) in [
             (FaultLayer::Topology, 0.05),
@@ -159,7 +179,9 @@ impl Fault {
     /// Returns the layer that this fault hits.
     pub fn layer(self) -> FaultLayer {
         match self {
-            Self::Drain | Self::Join | Self::ProfileChange => FaultLayer::Topology,
+            Self::Drain | Self::Join | Self::ProfileChange | Self::SmallJoin | Self::AddDisk => {
+                FaultLayer::Topology
+            }
             Self::ClockJump => FaultLayer::Clock,
             Self::Partition
             | Self::PartialPartition
@@ -168,7 +190,8 @@ impl Fault {
             | Self::LossyLink
             | Self::ClosedPort
             | Self::SilentNameServer
-            | Self::WrongMtu => FaultLayer::Network,
+            | Self::WrongMtu
+            | Self::ZonePartition => FaultLayer::Network,
             Self::Kill
             | Self::Pause
             | Self::PowerCut
@@ -189,7 +212,8 @@ impl Fault {
             | Self::ReplaceNode
             | Self::LostIndex
             | Self::PolicyChange
-            | Self::LongAbsence => FaultLayer::Machine,
+            | Self::LongAbsence
+            | Self::ZonePowerCut => FaultLayer::Machine,
         }
     }
 
@@ -212,9 +236,18 @@ impl Fault {
         matches!(self, Self::ReplaceNode | Self::LostIndex | Self::PolicyChange | Self::LongAbsence)
     }
 
+    pub(super) fn needs_racks(self) -> bool {
+        self.hits_zone() || matches!(self, Self::SmallJoin | Self::AddDisk)
+    }
+
+    pub(super) fn hits_zone(self) -> bool {
+        matches!(self, Self::ZonePowerCut | Self::ZonePartition)
+    }
+
     /// Returns true if this makes at most one node faulty.
     pub(super) fn hits_one_node(self) -> bool {
         self.layer() != FaultLayer::Topology
+            && !self.hits_zone()
             && !matches!(self, Self::KillTwo | Self::PartialPartition | Self::PowerCutAll)
     }
 
@@ -222,6 +255,7 @@ impl Fault {
     /// enlarges the cluster permanently. The others take effect only if the other nodes work.
     fn can_be_extra(self) -> bool {
         !self.is_lived_in()
+            && !self.needs_racks()
             && !matches!(self, Self::Join | Self::SilentNameServer | Self::SlowSnapshot)
     }
 }

@@ -38,6 +38,8 @@ pub struct Sandbox {
     /// True if the nodes get small logs, and small and slow disks.
     #[serde(default)]
     pub(super) is_lived_in: bool,
+    /// True if the nodes stand in zones, and have several small disks.
+    pub(super) has_racks: bool,
     has_namespaces: bool,
     has_filters: bool,
     has_throttles: bool,
@@ -103,7 +105,8 @@ impl Sandbox {
     pub(super) fn for_series(&self, options: &ChaosOptions) -> Self {
         let faults = &options.faults;
         let has = |kind| faults.contains(&kind);
-        let mut sandbox = Self { is_lived_in: options.lived_in, ..self.clone() };
+        let mut sandbox =
+            Self { is_lived_in: options.lived_in, has_racks: options.racks, ..self.clone() };
         if !has(Fault::ClockJump) {
             sandbox.faketime_library = None;
         }
@@ -161,6 +164,7 @@ impl Sandbox {
             slow_sync_library: slow_syncs::compile(folder).ok(),
             has_names: has_network && works("test -f /etc/resolv.conf -a -f /etc/nsswitch.conf"),
             is_lived_in: false,
+            has_racks: false,
             has_namespaces,
             has_filters: has_network && works(filter),
             has_throttles: has_network && works(throttle),

@@ -16,12 +16,13 @@ use super::lived_in::{self, stock::Stock};
 use super::liveness::{LivenessRun, Probes, wait_until_serving};
 use super::options::{ChaosOptions, Goal};
 use super::plan::{self, Fault, ScheduledRun};
+use super::racks::{self, OldFiles};
 use super::results::RunVerdict::{self, Failed, Invalid, Passed};
 use super::results::{Outages, RunReport, SeriesReport};
 use super::sandbox::Sandbox;
 use super::testbed::{DATASOURCE, GROWTH, NODES_MAX, Testbed};
 use super::workload::{self, SiteOwner, Workload};
-use super::{eventually, require, say, verdict};
+use super::{WAIT_LIMIT, eventually, require, say, verdict};
 use crate::wait::try_wait_for;
 
 /// The time for which all faults of a run are in force. It is usually longer than an election
@@ -36,6 +37,8 @@ struct Series<'a> {
     testbed: Testbed,
     owners: Vec<SiteOwner>,
     workloads: Vec<Arc<Workload>>,
+    /// The files that fill a cluster in racks. Other clusters have none.
+    old_files: OldFiles,
 }
 
 /// Runs one series, and counts its runs towards the goal.
@@ -50,7 +53,13 @@ pub(super) async fn run(
     let result = match Testbed::new(sandbox.for_series(options)) {
         Err(why) => Err(Invalid(why)),
         Ok(testbed) => {
-            let mut series = Series { options, testbed, owners: Vec::new(), workloads: Vec::new() };
+            let mut series = Series {
+                options,
+                testbed,
+                owners: Vec::new(),
+                workloads: Vec::new(),
+                old_files: OldFiles::default(),
+            };
             let result = series.run_all(seed, goal, &mut runs).await;
             result.inspect_err(|_verdict| match series.save_evidence(seed) {
                 Ok(folder) => say(&format!("logs and histories are in {}", folder.display())),
@@ -96,8 +105,7 @@ impl Series<'_> {
         };
         let plans = plan::schedule(seed, options.faults.clone(), options.liveness);
         for (number, plan) in (1..=options.series_runs()).zip(plans) {
-            let is_full = self.testbed.hosts.len() == NODES_MAX;
-            if goal.is_reached() || (is_full && plan.faults.contains(&Fault::Join)) {
+            if goal.is_reached() || self.would_outgrow(&plan) {
                 break;
             }
             let mut faults = plan.faults.clone();
@@ -117,6 +125,10 @@ impl Series<'_> {
         let began = Instant::now();
         if let Some(stock) = stock {
             stock.check_and_delete(&self.testbed.hosts[0].client).await.map_err(Failed)?;
+        } else if options.racks {
+            let hosts: Vec<_> = self.testbed.hosts.iter().collect();
+            self.old_files.check(&hosts, WAIT_LIMIT).await.map_err(Failed)?;
+            self.old_files.delete(&hosts[0].client).await.map_err(Failed)?;
         } else {
             for workload in &self.workloads {
                 verdict::clients_saw_one_order(workload, &self.testbed.clients()[..1]).await?;
@@ -137,6 +149,12 @@ impl Series<'_> {
                 lived_in::clear_last_run(&self.testbed).await.map_err(Failed)?;
             }
             record.lived_in = Some(lived_in::measure(&self.testbed).map_err(Invalid)?);
+        }
+        if self.options.racks {
+            let client = &self.testbed.hosts[0].client;
+            verdict::delete_folder(client, workload::ROOT).await.map_err(Failed)?;
+            workload::prepare_series(client).await.map_err(Failed)?;
+            self.old_files.top_up(&self.testbed).await.map_err(Failed)?;
         }
         let mut random = StdRng::seed_from_u64(plan.seed);
         let clients = self.testbed.clients();
@@ -174,6 +192,13 @@ impl Series<'_> {
         .map_err(Failed)
     }
 
+    /// Returns true if a run would add a node to a cluster that has reached its largest size.
+    fn would_outgrow(&self, plan: &ScheduledRun) -> bool {
+        let nodes = self.testbed.hosts.len();
+        (nodes == NODES_MAX && plan.faults.contains(&Fault::Join))
+            || (nodes == racks::NODES_MAX && plan.faults.contains(&Fault::SmallJoin))
+    }
+
     /// Returns true if a node joins in the next run, in addition to its faults.
     fn grows(&self) -> bool {
         self.options.grow && self.testbed.hosts.len() < *GROWTH.end()
@@ -208,7 +233,9 @@ impl Series<'_> {
         let faults = if judges_liveness {
             let outages = record.outages.insert(Outages::default());
             let testbed = &mut self.testbed;
-            let run = LivenessRun { testbed, workload, random, outages, victim: victims[0] };
+            let old_files = &self.old_files;
+            let run =
+                LivenessRun { testbed, workload, old_files, random, outages, victim: victims[0] };
             vec![run.judge(plan.faults[0], &before).await?]
         } else {
             self.overlap(plan, victims, workload, &before, random).await?
@@ -256,13 +283,23 @@ impl Series<'_> {
         self.testbed.operate("datasource set personal --history 1s").await.map(drop)
     }
 
-    /// Checks that a lived-in cluster recovers from the faults that `began`, while clients work.
+    /// Checks that a filled cluster recovers from the faults that `began`, while clients work.
     async fn judge_recovery(
         &self,
         workload: &Workload,
         began: Instant,
         record: &mut RunReport,
     ) -> Result<(), String> {
+        if self.options.racks {
+            let is_settled = async || {
+                tokio::time::sleep(lived_in::STATUS_PAUSE).await;
+                self.testbed.check_settled().await
+            };
+            let what = "full redundancy while the writes go on";
+            try_wait_for(what, lived_in::RECOVERY_LIMIT, is_settled).await?;
+            let is_excused = record.faults.contains(&Fault::FullDisk);
+            return require(is_excused || !workload.has_lacked_room(), "an upload got 507");
+        }
         let Some(figures) = &mut record.lived_in else { return Ok(()) };
         let probes = record.outages.as_mut().map(|it| (Probes::start(&self.testbed, &[]), it));
         lived_in::wait_for_redundancy(&self.testbed, workload).await?;

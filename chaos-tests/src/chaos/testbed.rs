@@ -10,6 +10,7 @@ use tempfile::TempDir;
 
 use super::name_servers::NameServers;
 use super::network::Bridge;
+use super::racks::RackMachine;
 use super::sandbox::Sandbox;
 use super::{eventually, require, text};
 use crate::client::Client;
@@ -77,8 +78,18 @@ impl Testbed {
     }
 
     pub(super) async fn add_node(&mut self) -> Result<(), String> {
-        let mut host =
-            Host::create(&self.sandbox, self.bridge.as_ref(), self.hosts.len() + 1, self.delay)?;
+        self.add_machine(self.sandbox.has_racks.then(|| RackMachine::at(self.hosts.len()))).await
+    }
+
+    /// Adds a node in a rack, or else one with a single device and no zone.
+    pub(super) async fn add_machine(&mut self, rack: Option<RackMachine>) -> Result<(), String> {
+        let mut host = Host::create(
+            &self.sandbox,
+            self.bridge.as_ref(),
+            self.hosts.len() + 1,
+            self.delay,
+            rack,
+        )?;
         if self.hosts.is_empty() {
             host.write("password", PASSWORD)?;
             let encrypt = if self.is_encrypted { " --encrypt" } else { "" };
@@ -100,6 +111,17 @@ impl Testbed {
 
     pub(super) fn is_lived_in(&self) -> bool {
         self.sandbox.is_lived_in
+    }
+
+    /// Returns true if clients at full speed would fill the disks.
+    pub(super) fn has_small_disks(&self) -> bool {
+        self.sandbox.is_lived_in || self.sandbox.has_racks
+    }
+
+    /// Returns the indexes of all hosts in the zone of this one.
+    pub(super) fn zone_of(&self, index: usize) -> Vec<usize> {
+        let zone = self.hosts[index].zone;
+        (0..self.hosts.len()).filter(|other| self.hosts[*other].zone == zone).collect()
     }
 
     /// Returns the host on which the operator works: the first that has not been killed.
@@ -168,8 +190,12 @@ pub(super) fn named<'a>(status: &'a Value, list: &str, name: &str) -> &'a Value 
     rows(status, list).iter().find(|row| row["name"] == name).unwrap_or(&Value::Null)
 }
 
-/// Returns the row of a host's device from a status, or `Null`.
+/// Returns the row of a host's first device from a status, or `Null`.
 pub(super) fn device_of<'a>(status: &'a Value, host: &Host) -> &'a Value {
     let node = &named(status, "nodes", &host.name)["id"];
-    rows(status, "devices").iter().rfind(|row| row["node"] == *node).unwrap_or(&Value::Null)
+    let is_first = |row: &Value| row["label"].as_str().is_some_and(|it| it.ends_with(host::DEVICE));
+    rows(status, "devices")
+        .iter()
+        .rfind(|row| row["node"] == *node && is_first(row))
+        .unwrap_or(&Value::Null)
 }

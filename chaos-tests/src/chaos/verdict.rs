@@ -1,5 +1,7 @@
 //! The oracle: everything that must be true once the faults have ended.
 
+use serde_json::{Value, json};
+
 use super::results::RunVerdict;
 use super::testbed::{DATASOURCE, Testbed, named, rows};
 use super::workload::{SiteOwner, Workload};
@@ -39,7 +41,7 @@ pub(super) fn is_linearizable(workload: &Workload) -> Result<(), RunVerdict> {
 pub(super) async fn cluster_is_whole(testbed: &Testbed) -> Result<(), String> {
     let status = eventually("a scrub that reaches every shard and replica", async || {
         testbed.wait_until_settled().await?;
-        check_level(&testbed.status().await?)?;
+        check_level_in_each_zone(&testbed.status().await?)?;
         testbed.operate("scrub --wait").await?;
         let status = testbed.status().await?;
         for group in rows(&status, "groups") {
@@ -66,6 +68,16 @@ pub(super) async fn cluster_is_whole(testbed: &Testbed) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Voters are spread over the zones first, so only the nodes of one zone have to be level.
+fn check_level_in_each_zone(status: &Value) -> Result<(), String> {
+    let nodes = rows(status, "nodes");
+    nodes.iter().try_for_each(|node| {
+        let zone: Vec<&Value> =
+            nodes.iter().filter(|other| other["zone"] == node["zone"]).collect();
+        check_level(&json!({"nodes": zone, "groups": status["groups"]}))
+    })
 }
 
 pub(super) async fn delete_folder(client: &Client, folder: &str) -> Result<(), String> {

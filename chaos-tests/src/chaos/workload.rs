@@ -40,8 +40,8 @@ pub(super) const WITNESS: &str = "common-files/chaos/witness";
 /// The file that a run's guest may read while the grant is in force.
 const GUARDED: &str = "guarded/secret";
 const CLIENTS_PER_NODE: usize = 4;
-/// The mean time between two visits of all clients of a lived-in cluster. Overwritten versions stay
-/// for the whole run, so clients without a pace would fill its small disks.
+/// The mean time between two visits of all clients on small disks. Overwritten versions stay for
+/// the whole run, so clients without a pace would fill the disks.
 const VISIT_INTERVAL: Duration = Duration::from_millis(100);
 /// The number of keys of each kind, and how often each of them is chosen.
 const KEYS: [(KeyKind, usize, u32); 5] = [
@@ -163,7 +163,7 @@ impl Workload {
     pub(super) fn start(self: &Arc<Self>, testbed: &Testbed, random: &mut StdRng) -> JoinSet<()> {
         let clients = testbed.clients();
         let count = u32::try_from(clients.len() * CLIENTS_PER_NODE).expect("there are few nodes");
-        let pause = testbed.is_lived_in().then_some(VISIT_INTERVAL * count);
+        let pause = testbed.has_small_disks().then_some(VISIT_INTERVAL * count);
         let mut tasks = JoinSet::new();
         if testbed.is_lived_in() {
             tasks.spawn(import::run(Arc::clone(self), clients.clone()));

@@ -90,6 +90,16 @@ async fn a_lived_in_cluster_recovers_while_the_writes_go_on() {
 }
 
 #[tokio::test]
+async fn a_cluster_in_racks_loses_zones_and_grows() {
+    let name = "a_cluster_in_racks_loses_zones_and_grows";
+    if is_short_run(name) || is_skipped(name) {
+        return;
+    }
+    let (has_passed, report) = run_chaos("--racks --seed 1 --runs 4", &[]).await;
+    assert!(has_passed && report.contains("4 of 4 runs passed"), "{report}");
+}
+
+#[tokio::test]
 async fn a_run_fails_if_nodes_skip_their_syncs() {
     let name = "a_run_fails_if_nodes_skip_their_syncs";
     if is_short_run(name) || is_skipped(name) {
@@ -200,6 +210,13 @@ fn the_printed_command_keeps_a_cluster_lived_in() {
     let options = ChaosOptions::parse_from(["chaos", "--lived-in", "--fault", "lost-index,kill"]);
     let command = options.repeating_command(7, 2);
     assert!(command.ends_with("--operations 300 --lived-in --fault lost-index,kill"), "{command}");
+}
+
+#[test]
+fn the_printed_command_keeps_a_cluster_in_racks() {
+    let options = ChaosOptions::parse_from(["chaos", "--racks", "--fault", "add-disk,kill"]);
+    let command = options.repeating_command(7, 2);
+    assert!(command.ends_with("--operations 300 --racks --fault add-disk,kill"), "{command}");
 }
 
 #[test]

@@ -19,12 +19,12 @@ use crate::chaos::workload::ROOT;
 use crate::client::{Client, Outcome};
 use crate::content::random_bytes;
 
-const OUTAGE_SECONDS_MAX: u64 = 15;
+pub(super) const OUTAGE_SECONDS_MAX: u64 = 15;
 const BETWEEN_ROUNDS: Duration = Duration::from_millis(250);
 /// A size at which a file is erasure-coded.
 pub(super) const FILE_BYTES: usize = 300_000;
-/// A size that still needs the devices, but whose versions do not fill a lived-in cluster.
-const LIVED_IN_FILE_BYTES: usize = 4_200;
+/// A size that still needs the devices, but whose versions do not fill small disks.
+const SMALL_FILE_BYTES: usize = 4_200;
 
 /// One running probe for each healthy node.
 pub(crate) struct Probes {
@@ -62,7 +62,7 @@ impl Probes {
 }
 
 pub(super) fn file_bytes(testbed: &Testbed) -> usize {
-    if testbed.is_lived_in() { LIVED_IN_FILE_BYTES } else { FILE_BYTES }
+    if testbed.has_small_disks() { SMALL_FILE_BYTES } else { FILE_BYTES }
 }
 
 /// Returns the length of the longest round.

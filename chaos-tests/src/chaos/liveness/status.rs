@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::chaos::require;
 use crate::chaos::testbed::{named, rows};
 
-/// Checks a status from a time at which this node, and no other, cannot vote.
+/// Checks a status from a time at which this node cannot vote, and the others keep a quorum.
 pub(super) fn admits_loss_of(status: &Value, name: &str) -> Result<(), String> {
     let id = &named(status, "nodes", name)["id"];
     let groups = rows(status, "groups").iter().map(|group| rows(group, "voters"));

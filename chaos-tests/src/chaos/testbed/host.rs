@@ -1,10 +1,10 @@
-//! The machine of one node: its process, its two disks, its network and its clock.
+//! The machine of one node: its process, its disks, its network and its clock.
 //!
-//! The configuration and the log are on neither disk, so that they survive every fault.
+//! The configuration and the log are on none of the disks, so that they survive every fault.
 
 use std::fs;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use rustix::process::Signal;
 use crate::chaos::delay_proxy::{DelayProxy, Route};
 use crate::chaos::name_servers::DOMAIN;
 use crate::chaos::network::{Bridge, NodeNetwork};
+use crate::chaos::racks::{self, RackMachine};
 use crate::chaos::sandbox::Sandbox;
 use crate::chaos::sandbox::freezer::FrozenDisk;
 use crate::chaos::{WAIT_LIMIT, eventually, lived_in, require, slow_syncs, text};
@@ -21,6 +22,8 @@ use crate::cluster::PASSWORD;
 use crate::power::Disk;
 use crate::processes::{free_ports, signal, skep_binary};
 
+/// The folder of the first device.
+pub(super) const DEVICE: &str = "storage/device";
 const DISK_MIB: u64 = 2_048;
 const LOG_MIB: u64 = 16;
 const LOG_SEGMENT_MIB: u64 = 4;
@@ -48,9 +51,10 @@ snapshot_commands = 1000
 #[derive(Debug)]
 pub(crate) struct Host {
     pub(crate) name: String,
+    pub(crate) zone: &'static str,
     pub(crate) client: Client,
     pub(crate) rpc_port: u16,
-    /// The disks of the metadata and of the device, or none if the node uses plain folders.
+    /// The disks of the metadata and of each device, or none if the node uses plain folders.
     pub(crate) disks: Vec<Disk>,
     pub(crate) frozen_disk: Option<FrozenDisk>,
     /// The working directory of the node and of its commands.
@@ -69,6 +73,7 @@ impl Host {
         bridge: Option<&Bridge>,
         number: usize,
         delay: Option<Duration>,
+        rack: Option<RackMachine>,
     ) -> Result<Self, String> {
         let name = format!("n{number}");
         let folder = sandbox.folder.join(&name);
@@ -77,10 +82,14 @@ impl Host {
         let device_mib = if is_lived_in { lived_in::DEVICE_MIB } else { DISK_MIB };
         let log_mib = if is_lived_in { lived_in::LOG_MIB } else { LOG_MIB };
         let segment_mib = if is_lived_in { lived_in::LOG_SEGMENT_MIB } else { LOG_SEGMENT_MIB };
-        let disks = [("system", DISK_MIB), ("storage", device_mib)];
-        let disks = disks.into_iter().filter(|_disk| sandbox.has_disks);
-        let disks = disks.map(|(name, size)| Disk::create(&folder, name, size));
-        let disks = disks.collect::<Result<_, _>>()?;
+        let zone = rack.map_or("default", |rack| rack.zone);
+        let devices_mib = rack.map_or_else(|| vec![device_mib], |rack| rack.disks_mib.to_vec());
+        let disks =
+            if sandbox.has_disks { create_disks(&folder, &devices_mib)? } else { Vec::new() };
+        let devices = match rack {
+            Some(_) => disks[1..].iter().map(weighted_device).collect::<Result<_, _>>()?,
+            None => format!("[[device]]\npath = \"{DEVICE}\"\n"),
+        };
         let network = bridge.map(|bridge| bridge.connect(&folder, number)).transpose()?;
         let (address, port) = match &network {
             Some(network) => (network.address.as_str(), 7_000),
@@ -100,8 +109,8 @@ impl Host {
             format!("{address}:{rpc_port}")
         };
         let config = format!(
-            "[node]\nname = \"{name}\"\ndata_dir = \"system/node\"\n\
-             master_key_file = \"master.key\"\n[[device]]\npath = \"storage/device\"\n\
+            "[node]\nname = \"{name}\"\nzone = \"{zone}\"\ndata_dir = \"system/node\"\n\
+             master_key_file = \"master.key\"\n{devices}\
              [api]\nlisten = \"{address}:{port}\"\ninsecure_http = true\n\
              [rpc]\nlisten = \"{address}:{listen_port}\"\nadvertise = \"{advertise}\"\n\
              {SETTINGS}segment_mib = {segment_mib}\nlog_mib_max = {log_mib}\n"
@@ -111,6 +120,7 @@ impl Host {
         let faketime_library = sandbox.faketime_library.clone();
         let host = Self {
             name,
+            zone,
             client,
             rpc_port,
             disks,
@@ -248,7 +258,7 @@ impl Host {
     }
 
     pub(crate) fn device_folder(&self) -> PathBuf {
-        self.folder.join("storage/device")
+        self.folder.join(DEVICE)
     }
 
     fn command(&self, line: &str) -> Command {
@@ -258,6 +268,22 @@ impl Host {
         command.current_dir(&self.folder).stdin(Stdio::null());
         command
     }
+}
+
+/// Creates the disk of the metadata, and one for each device.
+fn create_disks(folder: &Path, devices_mib: &[u64]) -> Result<Vec<Disk>, String> {
+    let mut disks = vec![Disk::create(folder, "system", DISK_MIB)?];
+    for (number, size) in (1..).zip(devices_mib) {
+        let name = if number == 1 { "storage".to_owned() } else { format!("storage{number}") };
+        disks.push(Disk::create(folder, &name, *size)?);
+    }
+    Ok(disks)
+}
+
+/// Returns the section of the configuration for the device on a disk.
+fn weighted_device(disk: &Disk) -> Result<String, String> {
+    let path = disk.folder().join("device");
+    Ok(format!("[[device]]\npath = \"{}\"\nweight = {}\n", path.display(), racks::weight(disk)?))
 }
 
 /// Returns a command that runs its arguments in a host's network.
