@@ -43,6 +43,7 @@ mod people_commands;
 mod power;
 mod programs;
 mod prune;
+mod racks;
 mod recovery;
 mod refusals;
 mod request_log;

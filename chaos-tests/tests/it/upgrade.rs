@@ -5,7 +5,7 @@ mod first_format;
 mod interfaces;
 mod locked_versions;
 mod old_cluster;
-mod release;
+pub(crate) mod release;
 mod rolling;
 mod stored_data;
 
@@ -26,7 +26,7 @@ fn workspace() -> PathBuf {
 }
 
 /// Builds a command of a `skep` binary for a node. It runs in the cluster's folder.
-fn command(binary: &Path, cluster: &ManualCluster, index: usize, line: &str) -> Command {
+pub(crate) fn command(binary: &Path, cluster: &ManualCluster, index: usize, line: &str) -> Command {
     let mut command = Command::new(binary);
     command.args(line.split(' ')).arg("--config").arg(cluster.folder(index).join("skep.toml"));
     command.current_dir(cluster.root());
@@ -34,7 +34,7 @@ fn command(binary: &Path, cluster: &ManualCluster, index: usize, line: &str) -> 
 }
 
 /// Returns the standard output of a command, or its error output if it fails.
-fn output(command: &mut Command) -> Result<String, String> {
+pub(crate) fn output(command: &mut Command) -> Result<String, String> {
     let output = command.output().map_err(|error| format!("{command:?}: {error}"))?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }

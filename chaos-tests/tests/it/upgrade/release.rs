@@ -16,7 +16,7 @@ const OPTIMISED: [&str; 7] =
 
 /// A row of `fixtures/releases.txt`.
 #[derive(Debug)]
-pub(super) struct Release {
+pub(crate) struct Release {
     pub(super) name: String,
     pub(super) level: u64,
     commit: String,
@@ -44,7 +44,7 @@ impl Release {
 
     /// Returns the releases whose binaries a test should run: that of `SKEP_OLD_BIN`, or else all
     /// below the newest level.
-    pub(super) fn to_run(test: &str) -> Vec<Self> {
+    pub(crate) fn to_run(test: &str) -> Vec<Self> {
         let newest = newest_level();
         let earlier = Self::all().into_iter().filter(|release| release.level < newest);
         let Some(level) = named_binary().map(|binary| level_of(&binary)) else {
@@ -70,7 +70,7 @@ impl Release {
 
     /// Returns the binary that `SKEP_OLD_BIN` names, or else builds it once from the history. Call
     /// it after creating the cluster, so that no other test builds or checks deadlines meanwhile.
-    pub(super) fn binary(&self) -> PathBuf {
+    pub(crate) fn binary(&self) -> PathBuf {
         if let Some(named) = named_binary() {
             return named;
         }

@@ -61,6 +61,7 @@ impl LongPart {
                 "layouts",
                 "moving",
                 "operator",
+                "racks",
                 "spread_homes",
             ],
             Self::Backups => &["backup", "offsite"],
