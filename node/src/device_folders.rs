@@ -244,10 +244,16 @@ impl DeviceFolders {
 /// The folder cannot be created or measured.
 pub fn weigh(device: &DeviceConfig) -> Result<u64, FileError> {
     durable_file::create_folder(&device.path)?;
+    expected_weight(device)
+}
+
+/// Returns the weight that [`weigh`] would give a folder, without creating it.
+pub(crate) fn expected_weight(device: &DeviceConfig) -> Result<u64, FileError> {
     if let Some(weight) = device.weight {
         return Ok(weight);
     }
-    let found = rustix::fs::statvfs(&device.path)
+    let existing = device.path.ancestors().find(|path| path.exists()).unwrap_or(&device.path);
+    let found = rustix::fs::statvfs(existing)
         .map_err(|error| FileError::at("measure", &device.path)(error.into()))?;
     Ok((found.f_blocks.saturating_mul(found.f_frsize) / GIB).max(1))
 }

@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rocksdb::Cache;
 use skep_cipher::DiskKey;
-use skep_metadata::wire::meta::v1::DeviceState;
+use skep_metadata::wire::meta::v1::{DeviceState, NodeState};
 use skep_placement::ids::DeviceId;
 use skep_raft::handle::Metadata;
 use skep_raft::options::{FREE_SPACE_FLOOR_BYTES_MAX, FREE_SPACE_FLOOR_PERCENT};
@@ -34,7 +34,9 @@ use tokio::sync::mpsc;
 
 use crate::admin_rpc::wire::{OfferFolderReply, OfferFolderRequest};
 use crate::config::{Config, DeviceConfig};
-use crate::device_folders::{DeviceFolder, DeviceFolders, DeviceFoldersError, weigh};
+use crate::device_folders::{
+    DeviceFolder, DeviceFolders, DeviceFoldersError, expected_weight, weigh,
+};
 use crate::device_store::{
     DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, OpenProgress, RocksIndexes,
     original_identity,
@@ -185,15 +187,20 @@ impl Disks {
             }
             _ => PathBuf::from(&request.path),
         };
-        let others = others.into_iter().filter(|entry| !self.is_lost(entry));
-        let mut taken: Vec<_> = others.map(|entry| entry.path).collect();
+        let others: Vec<_> = others.into_iter().filter(|entry| !self.is_lost(entry)).collect();
+        let mut taken: Vec<_> = others.iter().map(|entry| entry.path.clone()).collect();
         taken.extend(old.into_iter().map(|old| old.path).filter(|old| *old != path));
         taken.push(self.config.node.data_dir.clone());
         folder::check_place(&path, &taken)?;
         folder::check_unused(&path)?;
         folder::check_room(&path, request.needed_bytes)?;
+        if request.replaces == 0 && self.is_sole_node() {
+            let serving = others.iter().filter(|entry| self.serves(entry));
+            let devices: Vec<_> = serving.map(|it| it.path.as_path()).chain([&*path]).collect();
+            file_system::check_apart(&devices)?;
+        }
         let (weight, nonce) = if request.dry_run {
-            (1, [0; 16])
+            (expected_weight(&self.settings(&path))?, [0; 16])
         } else {
             let (weight, mount_point) = (weigh(&self.settings(&path))?, folder::mount_point(&path));
             let found = Origin::of(&path, &self.config.node.data_dir);
@@ -211,6 +218,18 @@ impl Disks {
     pub(crate) fn is_lost(&self, entry: &DeviceFolder) -> bool {
         let record = entry.device().and_then(|id| self.metadata.system_stale().device(id).ok()?);
         record.is_some_and(|record| record.state() == DeviceState::Lost)
+    }
+
+    /// Returns true if a folder holds a device that is neither draining nor without its disk.
+    fn serves(&self, entry: &DeviceFolder) -> bool {
+        let record = entry.device().and_then(|id| self.metadata.system_stale().device(id).ok()?);
+        record.is_some_and(|record| record.state() == DeviceState::Active)
+            && original_identity(&entry.path).is_some()
+    }
+
+    fn is_sole_node(&self) -> bool {
+        let nodes = self.metadata.system_stale().nodes().unwrap_or_default();
+        nodes.iter().filter(|node| node.state() != NodeState::Removed).count() == 1
     }
 
     fn identity_of(&self, device: DeviceId) -> DeviceIdentity {

@@ -8,6 +8,7 @@ use zeroize::Zeroizing;
 
 use super::errors::CliError;
 use super::{ConfigSource, block_on, output};
+use crate::disks::file_system::check_apart;
 use crate::durable_file;
 use crate::encryption::AtRest;
 use crate::form::{FormOptions, Formed, HomeLayout, form};
@@ -84,6 +85,8 @@ pub(super) fn read_secret(path: &Path) -> Result<Zeroizing<String>, CliError> {
 
 pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
     let config = arguments.source.load()?;
+    let devices: Vec<_> = config.devices.iter().map(|device| device.path.as_path()).collect();
+    check_apart(&devices).map_err(|refusal| CliError::usage(refusal.to_string()))?;
     let (admin_password, generated) = match &arguments.admin_password_file {
         Some(path) => (read_secret(path)?, false),
         None => (password::generate(), true),
@@ -111,8 +114,7 @@ pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
         output::note(
             "the cluster is encrypted: if its key and this sheet are lost, so are all files",
         );
-        let devices = config.devices.iter().map(|device| device.path.as_path());
-        if let Some(advice) = crate::encryption::exposed_key(&config, devices) {
+        if let Some(advice) = crate::encryption::exposed_key(&config, devices.into_iter()) {
             output::note(&advice);
         }
     }

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use skep_api::ports::Warning;
 
+use super::folder::FolderRefusal;
 use super::mount_table::Mount;
 use crate::config::Config;
 
@@ -63,9 +64,31 @@ fn warning(folder: &Path, purpose: FolderUse, file_system: u32) -> Option<Warnin
 
 /// Returns true if two folders, which need not exist yet, are on one file system.
 pub(crate) fn is_shared(one: &Path, other: &Path) -> bool {
-    let number = |path: &Path| Some(path.ancestors().find_map(|it| it.metadata().ok())?.dev());
     let mounted = |path: &Path| Mount::of(path).map(|mount| mount.file_system);
     number(one) == number(other) || mounted(one).is_some_and(|it| mounted(other) == Some(it))
+}
+
+/// Returns the number by which the kernel knows the file system of a folder, which need not exist.
+pub(crate) fn number(folder: &Path) -> Option<u64> {
+    Some(folder.ancestors().find_map(|it| it.metadata().ok())?.dev())
+}
+
+/// Refuses the devices of a sole node if some, but not all, share a file system. They would seem to
+/// survive the loss of a disk, although a chunk can have two shards on one.
+pub(crate) fn check_apart(devices: &[&Path]) -> Result<(), FolderRefusal> {
+    let Some([kept, surplus]) = partly_shared(devices, is_shared) else { return Ok(()) };
+    Err(FolderRefusal::SharedDisk { surplus: surplus.to_owned(), kept: kept.to_owned() })
+}
+
+/// Returns the first two folders that share a file system, unless all do.
+fn partly_shared<'a>(
+    folders: &[&'a Path],
+    are_shared: impl Fn(&Path, &Path) -> bool,
+) -> Option<[&'a Path; 2]> {
+    let pairs = (0..folders.len()).flat_map(|later| (0..later).map(move |early| [early, later]));
+    let mut pairs = pairs.map(|pair| pair.map(|index| folders[index]));
+    let are_all_shared = folders.iter().all(|folder| are_shared(folders[0], folder));
+    pairs.find(|[one, other]| !are_all_shared && are_shared(one, other))
 }
 
 /// Returns false if a hole in a file may keep its space, although `st_blocks` falls. btrfs frees an
@@ -82,6 +105,17 @@ fn type_of(folder: &Path) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn devices_must_share_one_file_system_or_none() {
+        let found = |folders: &'static str| {
+            let folders: Vec<_> = folders.split_whitespace().map(Path::new).collect();
+            partly_shared(&folders, |one, other| one.parent() == other.parent())
+        };
+        assert_eq!(["", "a/1", "a/1 a/2 a/3", "a/1 b/1 c/1"].map(found), [None; 4]);
+        assert_eq!(found("a/1 b/1 b/2"), Some(["b/1", "b/2"].map(Path::new)));
+        assert_eq!(found("a/1 a/2 b/1"), Some(["a/1", "a/2"].map(Path::new)));
+    }
 
     #[test]
     fn a_warning_names_the_file_system_and_the_next_step() {

@@ -51,6 +51,12 @@ pub(crate) enum FolderRefusal {
         HumanBytes(*.needed_bytes), .folder.display(), HumanBytes(*.free_bytes)
     )]
     TooSmall { folder: PathBuf, needed_bytes: u64, free_bytes: u64 },
+    #[error(
+        "{} is on the same file system as {}, so a single node would lose files with that disk, \
+         although it has another; remove {} from the devices, and use one folder on each disk",
+        .surplus.display(), .kept.display(), .surplus.display()
+    )]
+    SharedDisk { surplus: PathBuf, kept: PathBuf },
     #[error(transparent)]
     Device(#[from] OpenError),
     #[error(transparent)]
