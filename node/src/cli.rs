@@ -22,10 +22,12 @@ mod node_change;
 mod ok_to_stop;
 mod output;
 mod people;
+mod plan;
 mod progress;
 mod purge;
 mod raft;
 mod ready;
+mod rebalance;
 mod recover;
 mod restore;
 mod restore_cluster;
@@ -88,6 +90,8 @@ enum Command {
     JoinToken(join::JoinTokenArguments),
     Status(status::StatusArguments),
     Progress(progress::ProgressArguments),
+    Plan(plan::PlanArguments),
+    Rebalance(rebalance::RebalanceArguments),
     Worker(worker::WorkerArguments),
     Raft(raft::RaftArguments),
     Scrub(scrub::ScrubArguments),
@@ -188,6 +192,8 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::JoinToken(arguments) => join::run_token(&arguments),
         Command::Status(arguments) => status::run(&arguments),
         Command::Progress(arguments) => progress::run(&arguments),
+        Command::Plan(arguments) => plan::run(&arguments),
+        Command::Rebalance(arguments) => rebalance::run(&arguments),
         Command::Raft(arguments) => raft::run(arguments),
         Command::Scrub(arguments) => scrub::run(&arguments),
         Command::Unreadable(arguments) => unreadable::run(&arguments),

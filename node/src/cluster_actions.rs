@@ -11,6 +11,7 @@ mod forecast;
 mod groups;
 mod nodes;
 mod room;
+mod scheme_changes;
 mod settings;
 mod stop_check;
 
@@ -118,6 +119,7 @@ impl ClusterActions {
             Action::SetProfile { datasource, profile } => {
                 request.set_profile(&datasource, &profile).await
             }
+            Action::Rebalance {} => request.rebalance(),
             Action::SetFrozen { datasource, frozen } => request.set_frozen(&datasource, frozen),
             Action::Spread { datasource } => request.spread(&datasource),
             Action::SetLeader { group, node } => request.set_leader(&group, node.as_deref()),

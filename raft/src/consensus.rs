@@ -36,7 +36,7 @@ pub(crate) mod transport;
 
 pub use context::Leadership;
 pub(crate) use housekeeping::expiring::Expiring;
-pub use placement::voter_count::VoterTargets;
+pub use placement::voter_count::{VoterTargets, voters_for_parity};
 pub use requests::early_read::EarlyRead;
 pub use requests::gateway_calls::MetadataService;
 pub use transport::router::RaftService;

@@ -114,6 +114,8 @@ pub enum ClusterAction {
         /// `auto`, `K+M` or `K+M/DOMAIN`.
         profile: String,
     },
+    /// Levels the pools of an earlier release, and lets them survive the loss of a zone.
+    Rebalance {},
     /// Reads every shard and compares all replicas now.
     Scrub {},
     /// Makes a datasource read-only for everybody, or writable again.

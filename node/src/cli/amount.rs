@@ -5,30 +5,59 @@ use skep_metadata::state::policy::seconds_of;
 /// The value that removes a limit.
 const NONE: &str = "none";
 
-/// Parses a byte count with an optional unit (KiB, MiB, GiB or TiB). `none` is 0, for no limit.
+/// The first letters of the units, from the smallest.
+const PREFIXES: [&str; 5] = ["k", "m", "g", "t", "p"];
+
+/// Parses a byte count with an optional unit. `none` is 0, for no limit.
 pub(super) fn size(text: &str) -> Result<u64, String> {
     if text == NONE {
         return Ok(0);
     }
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (number, unit) = text.split_at(digits);
-    let shift = match unit.trim() {
-        "" | "B" => 0,
-        "KiB" => 10,
-        "MiB" => 20,
-        "GiB" => 30,
-        "TiB" => 40,
-        _ => {
-            return Err(format!(
-                "`{text}` is not a size: use a number of bytes, a number with KiB, MiB, GiB or \
-                 TiB, or none"
-            ));
-        }
+    let bytes = text.parse().or_else(|_has_unit| size_with_unit(text));
+    bytes.map_err(|why| format!("{why}; use none for no limit"))
+}
+
+/// Parses a size as people type it. `16T` and `16 TB` are decimal, and `14.5TiB` is binary.
+pub(super) fn size_with_unit(text: &str) -> Result<u64, String> {
+    let text = text.trim();
+    let unit = text.trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
+    let number = &text[..text.len() - unit.len()];
+    let unit = unit.trim_start();
+    let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
+    let digits = format!("{whole}{decimals}").parse::<u128>().ok();
+    let Some((digits, unit_bytes)) = digits.zip(unit_bytes(unit)) else {
+        let fault =
+            if digits.is_some() && unit.is_empty() { "has no unit" } else { "is not a size" };
+        return Err(format!("`{text}` {fault}: write a size like 500GB, 16 TB or 14.5TiB"));
     };
-    let number: u64 = number.parse().map_err(|_no_number| {
-        format!("`{text}` does not start with a whole number; use none for no limit")
-    })?;
-    number.checked_mul(1 << shift).ok_or_else(|| format!("`{text}` is too large"))
+    if decimals.len() == 3 && whole.bytes().any(|digit| digit != b'0') {
+        return Err(format!(
+            "the point in `{text}` may separate thousands: use fewer decimals, or none"
+        ));
+    }
+    let scale = u32::try_from(decimals.len()).ok().and_then(|places| 10_u128.checked_pow(places));
+    let bytes = digits.checked_mul(unit_bytes).zip(scale).map(|(scaled, scale)| scaled / scale);
+    match bytes.and_then(|bytes| u64::try_from(bytes).ok()) {
+        // Rounding must not turn a limit into 0, which means that there is none.
+        Some(0) if digits > 0 => Err(format!("`{text}` is less than a byte")),
+        Some(bytes) => Ok(bytes),
+        None => Err(format!("`{text}` is too large")),
+    }
+}
+
+fn unit_bytes(unit: &str) -> Option<u128> {
+    // `Mb` and the like mean bits.
+    if unit.starts_with(char::is_uppercase) && unit.get(1..) == Some("b") {
+        return None;
+    }
+    let unit = unit.to_ascii_lowercase();
+    let scaled =
+        (1..).zip(PREFIXES).find_map(|(power, prefix)| match unit.strip_prefix(prefix)? {
+            "" | "b" => Some(1_000_u128.pow(power)),
+            "i" | "ib" => Some(1_024_u128.pow(power)),
+            _ => None,
+        });
+    scaled.or_else(|| (unit == "b").then_some(1))
 }
 
 /// Parses a count. `none` is 0, for no limit.
@@ -62,7 +91,47 @@ pub(super) fn age_text(seconds: u64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
     use super::*;
+
+    #[test]
+    fn sizes_are_read_as_people_type_them() {
+        let typed = ["16T", "16 TB", " 16tb ", "16\u{a0}TB", "16000G", "0.016PB"];
+        assert_eq!(typed.map(size_with_unit), typed.map(|_| Ok(16_000_000_000_000)));
+        assert_eq!(["14.5TiB", "14.5Ti"].map(size_with_unit), [29 << 39; 2].map(Ok));
+        for (text, reason) in [
+            ("16", "has no unit"),
+            ("16.000 GB", "may separate thousands"),
+            ("14,5TB", "not a size"),
+            ("1.2.3T", "not a size"),
+            ("0.1B", "less than a byte"),
+            ("99999P", "too large"),
+        ] {
+            assert!(size_with_unit(text).unwrap_err().contains(reason), "{text}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..Default::default() })]
+
+        #[test]
+        fn every_size_is_read_back(hundredths in 1..99_999_u64, power in 1..5_u32, gap in " ?") {
+            let number = format!("{}.{:02}{gap}", hundredths / 100, hundredths % 100);
+            let prefix = PREFIXES[power as usize - 1].to_uppercase();
+            for (ending, base) in [("", 1_000_u64), ("B", 1_000), ("iB", 1_024)] {
+                let bytes = hundredths * base.pow(power) / 100;
+                prop_assert_eq!(size_with_unit(&format!("{number}{prefix}{ending}")), Ok(bytes));
+            }
+        }
+
+        #[test]
+        fn a_size_needs_a_digit_and_a_unit(text in "[0-9.]{0,50}[ TiBbé]{0,3}") {
+            let has_both = text.contains(char::is_numeric) && text.contains(['T', 'B', 'b']);
+            prop_assert!(size_with_unit(&text).is_err() || has_both);
+        }
+    }
 
     #[test]
     fn parses_sizes_counts_and_durations() {
@@ -71,7 +140,7 @@ mod tests {
             [0, 1_500, 10 << 30, 2 << 20, 0].map(Ok)
         );
         assert!(
-            ["", "GiB", "1GB", "-1", "99999999999TiB"].into_iter().all(|text| size(text).is_err())
+            ["", "GiB", "1Gb", "-1", "99999999999TiB"].into_iter().all(|text| size(text).is_err())
         );
         assert_eq!((count("7"), count("none"), count("x").is_err()), (Ok(7), Ok(0), true));
         assert_eq!(

@@ -5,17 +5,16 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::join_all;
 use skep_api::error_code::Failure;
 use skep_api::ports::{ActionMode, PreparedAction};
 use skep_metadata::command::devices_after;
 use skep_metadata::wire::meta::v1::{self as meta, cluster_command, operator_command::What};
-use skep_placement::cluster_view::ClusterView;
-use skep_placement::ids::DatasourceId;
+use skep_placement::ids::NodeId;
+use skep_placement::pool_layout::Bottleneck;
 
-use super::forecast::{Forecast, ProfileChange, successor_share};
+use super::forecast::{Forecast, successor_share};
 use super::{ActionRequest, conflict};
-use crate::cluster_map::{ClusterMap, profile};
+use crate::bottlenecks;
 use crate::device_store::Fullness;
 
 /// The answer to an action after which the data would not fit.
@@ -29,7 +28,7 @@ enum IfShort {
 
 impl ActionRequest<'_> {
     /// Refuses an action that could never finish. Adds the forecast to the message of a dry run,
-    /// and of an action that leaves too little room.
+    /// of a rebalancing, and of an action that leaves too little room or protection.
     pub(super) async fn check_room(
         &self,
         mut action: PreparedAction,
@@ -41,18 +40,22 @@ impl ActionRequest<'_> {
         };
         let map = self.map()?;
         let after = devices_after(self.view, action.command.clone())??;
-        let changes = self.profile_changes(&map, &after, &action.command).await?;
+        let changes = self.scheme_changes(&map, &after, &action.command).await?;
         let usage = self.actions.health.usage();
         let fullness: BTreeMap<_, _> = usage
             .iter()
             .filter_map(|(id, usage)| Some((*id, Fullness::reported(usage)?)))
             .collect();
         let forecast = Forecast::new(&map.view, &after, &changes, &fullness);
+        let node_name =
+            |id: NodeId| map.nodes.get(&id).map_or_else(|| id.to_string(), |it| it.name.clone());
+        let names = |hardware: &[Bottleneck]| bottlenecks::names(hardware, node_name);
         if rule == IfShort::Refuse && forecast.is_worse() {
-            return Err(conflict(forecast.refusal()));
+            return Err(conflict(forecast.refusal(names)));
         }
-        if is_dry_run || forecast.has_warning() {
-            action.message = format!("{}; {}", action.message, forecast.description());
+        let is_rebalance = matches!(operation(&action.command), Some(What::Rebalance(_)));
+        if is_dry_run || is_rebalance || forecast.has_warning() {
+            action.message = format!("{}; {}", action.message, forecast.description(names));
             if let Some(What::RemoveNode(removal)) = operation(&action.command)
                 && removal.awaits_successor
             {
@@ -60,32 +63,6 @@ impl ActionRequest<'_> {
             }
         }
         Ok(action)
-    }
-
-    /// Returns the contents of each datasource, with its profiles before and after a command.
-    async fn profile_changes(
-        &self,
-        map: &ClusterMap,
-        after: &ClusterView,
-        command: &cluster_command::What,
-    ) -> Result<Vec<ProfileChange>, Failure> {
-        let mut asked = Vec::new();
-        for id in map.datasources.keys() {
-            asked.push(self.actions.totals(*id));
-        }
-        let answers = join_all(asked).await;
-        let mut changes = Vec::new();
-        for ((id, datasource), totals) in map.datasources.iter().zip(answers) {
-            let Some(pool) = map.pools.get(&datasource.pool) else { continue };
-            let mut new = if pool.automatic { after.auto_profile() } else { pool.scheme.profile };
-            if let Some(What::SetProfile(set)) = operation(command)
-                && self.view.whole_of(DatasourceId(set.datasource))? == self.view.whole_of(*id)?
-            {
-                new = set.profile.as_ref().and_then(profile).unwrap_or(new);
-            }
-            changes.push(ProfileChange { old: pool.scheme.profile, new, totals: totals.ok() });
-        }
-        Ok(changes)
     }
 }
 
@@ -101,7 +78,7 @@ fn rule_for(command: &cluster_command::What) -> Option<IfShort> {
                 meta::RemovalStep::Begin => IfShort::Refuse,
                 _ => IfShort::Warn,
             },
-            What::SetProfile(_) => IfShort::Refuse,
+            What::SetProfile(_) | What::Rebalance(_) => IfShort::Refuse,
             What::SetZone(_) | What::ForgetNode(_) => IfShort::Warn,
             What::SetNodeState(_) | What::SetWeight(_) | What::ReplaceDevice(_) => {
                 IfShort::WarnInDryRun

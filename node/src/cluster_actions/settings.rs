@@ -3,11 +3,12 @@
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::PreparedAction;
 use skep_metadata::level::Level;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{self as meta, operator_command::What};
 use skep_placement::ids::DatasourceId;
 use skep_raft::workers::{WorkUnit, WorkerName};
 
-use super::{ActionRequest, prepared, size};
+use super::{ActionRequest, conflict, prepared, size};
 
 impl ActionRequest<'_> {
     pub(super) async fn set_profile(
@@ -27,6 +28,19 @@ impl ActionRequest<'_> {
         let message =
             format!("datasource {name} has the profile {text}; up to {bytes} will be re-encoded");
         Ok(prepared(What::SetProfile(set), message))
+    }
+
+    pub(super) fn rebalance(&self) -> Result<PreparedAction, Failure> {
+        if self.view.level()? < Level::FIVE {
+            let why = "pools can be rebalanced only when the upgrade is finished";
+            return Err(conflict(why.to_owned()));
+        }
+        let message = if self.view.pools()?.iter().all(|pool| pool.balanced) {
+            "all pools are balanced already"
+        } else {
+            "the data is spread evenly over the devices"
+        };
+        Ok(prepared(What::Rebalance(meta::Rebalance { pool: None }), message.to_owned()))
     }
 
     pub(super) fn set_frozen(&self, name: &str, frozen: bool) -> Result<PreparedAction, Failure> {

@@ -23,6 +23,7 @@ pub(crate) use described::{
     AuditDescription, about, about_refused_step, about_step, about_upload, hex,
 };
 pub(crate) use files::note::by_value;
+pub use machines::balance::balances_pools;
 pub use machines::operator::{devices_after, dry_run};
 pub(crate) use past::carried_origin::origin_of;
 

@@ -130,6 +130,8 @@ export interface components {
             datasource: string;
             profile: string;
         } | {
+            action: "rebalance";
+        } | {
             action: "scrub";
         } | {
             action: "set_frozen";

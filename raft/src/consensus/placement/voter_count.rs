@@ -45,7 +45,8 @@ impl VoterTargets {
 
 /// Returns the largest odd number that exceeds neither `nodes` nor the group's need. As an
 /// exception, both nodes of a two-node cluster vote.
-pub(crate) fn voters_for_parity(group: GroupId, nodes: usize, parity: u32) -> usize {
+#[must_use]
+pub fn voters_for_parity(group: GroupId, nodes: usize, parity: u32) -> usize {
     let usual = if group == GroupId::SYSTEM {
         limits::SYSTEM_VOTERS_MAX
     } else {

@@ -21,15 +21,20 @@ pub(crate) fn after_growth(
 ) -> Result<Done, Stop> {
     let before = topology::view(transaction.state())?;
     let done = command(transaction)?;
-    let after = topology::view(transaction.state())?;
+    if balances_pools(&before, &topology::view(transaction.state())?) {
+        mark(transaction, |_pool| true)?;
+    }
+    Ok(done)
+}
+
+/// Returns true if this change of the devices balances all pools, from level 5 on.
+#[must_use]
+pub fn balances_pools(before: &ClusterView, after: &ClusterView) -> bool {
     let is_new = |device: &Device| match before.device(device.id) {
         Some(was) => was.zone != device.zone,
         None => before.devices().all(|old| !after.have_same_positions(old.id, device.id)),
     };
-    if after.devices().any(is_new) && first_out(&after).is_none() {
-        mark(transaction, |_pool| true)?;
-    }
-    Ok(done)
+    after.devices().any(is_new) && first_out(after).is_none()
 }
 
 /// Balances one pool or all, and has the placement worker lay them out again.
