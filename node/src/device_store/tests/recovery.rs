@@ -289,7 +289,7 @@ async fn record_inside_a_payload_is_ignored() {
     flip_bit(&bench.segment_path("small"), nested_at * 8 + 300);
     bench.lose_index();
     let store = bench.open();
-    assert_eq!(listing(&store).await, [shard(4, 300).header, shard(2, 300).header]);
+    assert_eq!(listing(&store).await, [shard(2, 300).header, shard(4, 300).header]);
 }
 
 #[tokio::test]
