@@ -379,7 +379,7 @@ impl Node {
         for what in [What::RegisterBoot(boot), What::RaiseLevel(raise)] {
             let what = meta::command::What::Cluster(meta::ClusterCommand { what: Some(what) });
             let command = Command { what: Some(what), ..Command::default() };
-            let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
+            let deadline = Instant::now() + Duration::from_secs(60);
             self.metadata.propose(GroupId::SYSTEM, command, deadline).await.expect("it rises");
         }
         self.metadata.wait_until_served().await;
