@@ -24,7 +24,7 @@ use model::ClusterModel;
 use outlook::Plan;
 
 const AFTER_HELP: &str = "\
-FILE describes a cluster that need not exist. Only `disks` is required:
+FILE describes a cluster whose nodes have joined in this order. Only `disks` is required:
   profile = \"auto\"
   stored = \"40 TB\"         # the size of all files, without parity
   [[node]]

@@ -217,3 +217,23 @@ async fn the_advice_for_a_device_on_fuse_ends_the_warning() {
     until(&cluster, 0, "its end", |now| warnings(now, "is on FUSE") == 0).await;
     oracle.check(&cluster.client(0)).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sole_node_takes_only_one_folder_of_a_further_disk() {
+    let name = "a_sole_node_takes_only_one_folder_of_a_further_disk";
+    let mounts = "mkdir -p $DEVICE other; mount -t tmpfs -o size=1g none $DEVICE
+        mount -t tmpfs -o size=1g none other";
+    let Some(machine) = Machine::with(name, mounts) else { return };
+    let cluster = machine.start(1).await;
+    let [first, second] = ["other/1", "other/2"].map(|it| machine.path(it).display().to_string());
+    let dry_run = run(&cluster, 0, &format!("device add {first} --dry-run")).await;
+    assert!(dry_run.contains("with the profile 1+1/device"), "{dry_run}");
+    run(&cluster, 0, &format!("device add {first}")).await;
+    until(&cluster, 0, "a copy on each disk", |now| now["pools"][0]["code"] == "1+1").await;
+    refused(&cluster, 0, &format!("device add {second}"), &format!("remove {second}")).await;
+
+    let config = fs::read_to_string(machine.path("cluster/n1/skep.toml")).unwrap();
+    let more = format!("[[device]]\npath = \"{first}\"\n[[device]]\npath = \"{second}\"\n");
+    fs::write(machine.path("cluster/n1/skep.toml"), format!("{config}\n{more}")).unwrap();
+    refused(&cluster, 0, "init", &format!("remove {second}")).await;
+}

@@ -47,6 +47,26 @@ async fn nearly_full_racks_move_nothing_after_the_upgrade() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nearly_full_racks_protect_themselves_when_they_are_rebalanced() {
+    let test = "nearly_full_racks_protect_themselves_when_they_are_rebalanced";
+    let Some(mut site) = old_site(test).await else { return };
+    form_racks(&mut site, &[96]).await;
+    site.store(185, 2 * MIB).await;
+    site.upgrade().await;
+    site.settle().await;
+    let dry_run = site.operate("rebalance --dry-run").await;
+    assert!(dry_run.contains("4+2/node with at most 2 per zone, the data needs"), "{dry_run}");
+    assert!(dry_run.contains("then survive the loss of a zone"), "{dry_run}");
+    let plan = site.operate("plan").await;
+    assert!(plan.contains("may fail     2 nodes\n"), "{plan}");
+    site.operate("rebalance").await;
+    site.until("a zone that can fail", |status| status["zone_can_fail"]["now"] == true).await;
+    let plan = site.operate("plan").await;
+    assert!(plan.contains("may fail     2 nodes or 1 zone"), "{plan}");
+    site.serves_without_zone(ZONES[0]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_without_zones_moves_nothing_after_the_upgrade() {
     let test = "a_cluster_without_zones_moves_nothing_after_the_upgrade";
     let Some(mut site) = old_site(test).await else { return };

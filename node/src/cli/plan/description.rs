@@ -47,34 +47,34 @@ pub(super) fn read(path: &Path) -> Result<ClusterModel, CliError> {
     parse(&text).map_err(refusal)
 }
 
-/// Returns the cluster as it is once its nodes have joined, and its files were stored after that.
+/// Returns the cluster whose nodes have joined section by section, before its files were stored.
 pub(super) fn parse(text: &str) -> Result<ClusterModel, String> {
     let text = text.trim_start_matches('\u{feff}');
     let description: Description =
         toml::from_str(text).map_err(|error| error.to_string().trim_end().to_owned())?;
-    let mut model = ClusterModel::default();
-    for section in &description.node {
-        section.get_ref().nodes().and_then(|nodes| model.add_nodes(&nodes)).map_err(|why| {
-            let line = text.bytes().take(section.span().start).filter(|it| *it == b'\n').count();
-            format!("the node in line {}: {why}", line + 1)
-        })?;
-    }
-    if model.nodes.is_empty() {
+    if description.node.is_empty() {
         return Err("there is no [[node]]; `skep plan --help` shows an example".to_owned());
     }
     let choice = init::profile(description.profile.as_deref().map_or("auto", str::trim));
     let choice = choice.map_err(|why| format!("profile: {why}"))?;
     let stored = description.stored.map_or(Ok(0), |size| amount::size_with_unit(&text_of(&size)));
     let coded_bytes = stored.map_err(|why| format!("stored: {why}"))?;
-    // Every cluster begins as one node, so room can veto each step from there.
     let first = match choice {
         ProfileChoice::Auto => Profile::auto(1, 1),
         ProfileChoice::Fixed(profile) => profile,
     };
     let automatic = choice == ProfileChoice::Auto;
     let mut state = PoolState { scheme: first.into(), automatic, balanced: true };
-    let empty = Usage { contents: Some(Contents::default()), disks: model.disks.clone() };
-    state.scheme = choose(&model.view, state, &empty).scheme;
+    let mut model = ClusterModel::default();
+    for section in &description.node {
+        section.get_ref().nodes().and_then(|nodes| model.add_nodes(&nodes)).map_err(|why| {
+            let line = text.bytes().take(section.span().start).filter(|it| *it == b'\n').count();
+            format!("the node in line {}: {why}", line + 1)
+        })?;
+        // Room vetoes a step up, but takes none back, so the order of the joins matters.
+        let empty = Usage { contents: Some(Contents::default()), disks: model.disks.clone() };
+        state.scheme = choose(&model.view, state, &empty).scheme;
+    }
     let id = PoolId(1);
     let contents = Contents { coded_bytes, ..Contents::default() };
     model.pools.push(PoolModel { id, state, datasources: Vec::new(), contents });
