@@ -404,7 +404,9 @@ fn a_queued_chunk_counts_as_harmless_only_while_it_is_whole_and_freshly_assessed
     let waiting =
         |number| StoredChunk { away: 1, harmless: true, ..stored(number, 900, number, 900) };
     group.put_chunks("/a", &[waiting(1)]).unwrap();
-    group.put_chunks("/b", &[StoredChunk { missing: 1, ..waiting(2) }]).unwrap();
+    let code = Some(Code { data: 1, parity: 2 });
+    let short = StoredChunk { code, devices: vec![1, 2, 3], missing: 1, ..waiting(2) };
+    group.put_chunks("/b", &[short]).unwrap();
     let scan = skep_metadata::wire::meta::v1::BeginScan { topology: 7 };
     group.content(What::BeginScan(scan)).unwrap();
     group.put_chunks("/c", &[waiting(3)]).unwrap();

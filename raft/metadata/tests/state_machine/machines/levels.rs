@@ -74,7 +74,8 @@ fn the_newest_level_is_reached_from_every_earlier_one_in_one_step() {
         cluster(&mut group, raise.clone()).unwrap();
         assert_eq!(level(&group), Level::NEWEST);
         let record = SystemView::new(group.store.snapshot()).cluster().unwrap().unwrap();
-        assert!(record.level_four_at > record.created_at, "the rise is dated");
+        let is_dated = record.level_four_at > record.created_at;
+        assert_eq!(is_dated, earlier < Level::FOUR, "the rise to level 4 is dated");
         assert_eq!(code(boot(&mut group, 1, &old)), RejectionCode::Unsafe);
     }
 }
