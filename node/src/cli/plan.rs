@@ -46,7 +46,7 @@ Examples:
 #[command(after_help = AFTER_HELP)]
 pub(super) struct PlanArguments {
     /// A TOML file that describes the cluster. Without it, the running cluster is asked.
-    #[arg(value_name = "FILE", required_unless_present = "config")]
+    #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
     /// The configuration file of a node of the running cluster.
     #[arg(long, value_name = "FILE", env = "SKEP_CONFIG", hide_env_values = true)]

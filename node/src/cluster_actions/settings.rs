@@ -3,7 +3,6 @@
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::PreparedAction;
 use skep_metadata::level::Level;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{self as meta, operator_command::What};
 use skep_placement::ids::DatasourceId;
 use skep_raft::workers::{WorkUnit, WorkerName};
