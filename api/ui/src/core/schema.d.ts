@@ -189,6 +189,7 @@ export interface components {
             full_redundancy: boolean;
             groups: components["schemas"]["GroupStatus"][];
             growth?: components["schemas"]["StorageGrowth"] | null;
+            harmless_chunks: number;
             jobs: components["schemas"]["JobStatus"][];
             nodes: components["schemas"]["NodeStatus"][];
             pools: components["schemas"]["PoolStatus"][];
@@ -197,15 +198,18 @@ export interface components {
             quotas: components["schemas"]["QuotaStatus"][];
             removed_nodes: string[];
             repair_queue: number;
+            room: components["schemas"]["RoomStatus"];
             scrubs: components["schemas"]["ScrubStatus"][];
             settled: boolean;
             setups: components["schemas"]["NodeSetup"][];
             transfers: components["schemas"]["TransferStatus"];
             unlinked_bytes: number;
             unreadable_chunks: number;
+            usable_bytes?: number | null;
             warning_kinds: string[];
             warnings: string[];
             workers: components["schemas"]["WorkerStatus"][];
+            zone_can_fail?: components["schemas"]["ZoneMargin"] | null;
         };
         ConnectorKind: "oidc" | "ldap" | "active-directory";
         ConnectorList: {
@@ -309,12 +313,14 @@ export interface components {
         };
         DeviceStatus: {
             allocated_bytes: number;
+            file_system?: number | null;
             free_bytes: number;
             id: number;
             label: string;
             live_bytes: number;
             node: number;
             reclaimable_bytes: number;
+            room_bytes: number;
             shards: number;
             state: string;
             total_bytes: number;
@@ -703,11 +709,14 @@ export interface components {
         };
         PoolStatus: {
             automatic: boolean;
+            balanced: boolean;
             code: string;
             domain: string;
             id: number;
             incomplete: number;
+            next_profile?: string | null;
             placement_groups: number;
+            protects_zones: boolean;
         };
         PoolTolerance: {
             domain: string;
@@ -878,6 +887,14 @@ export interface components {
         RoleMapping: {
             Group: string;
             Role?: string;
+        };
+        RoomStatus: {
+            capacity_bytes: number;
+            limited_by?: string | null;
+            limiting_devices: number[];
+            limiting_nodes: number[];
+            limiting_zones: string[];
+            with_parity_bytes: number;
         };
         RunningBackupStatus: {
             done_bytes: number;
@@ -1420,8 +1437,13 @@ export interface components {
             progress?: components["schemas"]["ProgressStatus"] | null;
             queue: number;
             rate_per_second: number;
+            stalled_at_topology?: number | null;
             state: string;
             unit: string;
+        };
+        ZoneMargin: {
+            healthy: boolean;
+            now: boolean;
         };
     };
     responses: never;
