@@ -229,10 +229,9 @@ fn can_fail(margin: &StatusRow<'_>) -> String {
         1 => format!("1 {}", margin.text("domain")),
         _ => format!("{count} {}s", margin.text("domain")),
     };
-    let answer = match (margin.number("now"), margin.0["healthy"].as_u64()) {
-        (_, None) => "unknown, because the node runs an older release".to_owned(),
-        (now, Some(healthy)) if now == healthy => counted(now),
-        (now, Some(healthy)) => {
+    let answer = match (margin.number("now"), margin.number("healthy")) {
+        (now, healthy) if now == healthy => counted(now),
+        (now, healthy) => {
             format!("{} ({} once everything is back and repaired)", counted(now), counted(healthy))
         }
     };

@@ -32,7 +32,8 @@ async fn an_old_cluster_serves_once_its_dead_node_is_removed() {
         spawn(&mut cluster, 0..2);
         logs(&cluster, 0, "run `skep node remove n3` if it is gone for good").await;
         assert_not_served(&cluster, 1).await;
-        assert!(succeeds(&cluster, 0, "status").await.contains("run `skep node remove`"));
+        let warnings = json(&cluster, 0, "status").await["warnings"].to_string();
+        assert!(warnings.contains("run `skep node remove`"), "{warnings}");
         refused(&cluster, 0, "user list", NOT_SERVED).await;
         refused(&cluster, 0, "workspace list", NOT_SERVED).await;
 
