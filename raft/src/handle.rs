@@ -203,7 +203,7 @@ impl Metadata {
         self.context.directory().level
     }
 
-    /// Returns the reason why this node must not act for clients at the level that it knows, if any.
+    /// Returns the reason why this node must not act for clients at its known level, if any.
     #[must_use]
     pub fn level_refusal(&self) -> Option<String> {
         let directory = self.context.directory();

@@ -1,8 +1,8 @@
 //! Refuses the requests of all protocols while the cluster's level is too old to be served.
 //!
 //! Invariant: no handler for clients runs below `Level::OLDEST_SERVED`, so none tests for an older
-//! level. Monitoring and the operator's changes of the cluster pass, because the level can rise only
-//! after a dead node has been removed.
+//! level. Monitoring and the operator's changes of the cluster pass, because the level can rise
+//! only after a dead node has been removed.
 
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
