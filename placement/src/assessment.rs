@@ -24,7 +24,7 @@ pub struct Assessment {
     /// failure domain, or if even its home has too many of them in one zone.
     pub below_profile: bool,
     /// True if the chunk is away or below its profile, but survives all that its scheme promises,
-    /// and has no shard on a device that is leaving. Such a chunk can wait for room for ever.
+    /// and has no shard on a device that is leaving. Such a chunk can wait for room indefinitely.
     pub harmless: bool,
 }
 

@@ -262,11 +262,6 @@ impl WritePlan {
         Placed { instance: self.instance, code: self.code, devices, missing }
     }
 
-    /// Returns true if the chunk may be committed.
-    pub fn is_acknowledged(&self) -> bool {
-        self.phase == Phase::Acknowledged
-    }
-
     /// Returns true if the plan is finished: the write was refused, or every shard is durable or on
     /// a failed device.
     pub fn is_over(&self) -> bool {

@@ -147,11 +147,6 @@ impl PgCount {
         self.0
     }
 
-    /// Doubles the count, so that group i becomes groups 2i and 2i+1. Returns `None` at the limit.
-    pub fn doubled(self) -> Option<Self> {
-        self.0.checked_mul(2).and_then(|count| Self::new(count).ok())
-    }
-
     /// Returns the placement group of a chunk: the first log₂(count) bits of the BLAKE3 of its id.
     pub fn group_of(self, pool: PoolId, chunk: &ChunkId) -> PgId {
         let [first, second, third, fourth, ..] = hash(&chunk.0.to_bytes());
@@ -215,7 +210,7 @@ mod tests {
     #[test]
     fn groups_are_the_first_bits_and_split_when_doubled() {
         let pool = PoolId(1);
-        let doubled = PgCount::NEW_POOL.doubled().unwrap();
+        let doubled = PgCount::new(2 * PgCount::NEW_POOL.get()).unwrap();
         for counter in 0..500 {
             let id = chunk(1, 2, counter);
             let [first, second, ..] = hash(&id.0.to_bytes());
@@ -229,6 +224,6 @@ mod tests {
     #[test]
     fn counts_are_powers_of_two() {
         assert!([0, 3, 1000, 1 << 17].into_iter().all(|count| PgCount::new(count).is_err()));
-        assert_eq!(PgCount::new(1 << 16).unwrap().doubled(), None);
+        assert!(PgCount::new(1 << 16).is_ok());
     }
 }

@@ -133,12 +133,6 @@ pub fn initial_map(view: &ClusterView, pool: PoolId, profile: Profile) -> Vec<Pl
         .collect()
 }
 
-/// The groups of a pool that is doubled: group i becomes 2i and 2i+1, on the same devices and at
-/// the same epoch.
-pub fn doubled(map: &[PlacementGroup]) -> Vec<PlacementGroup> {
-    map.iter().flat_map(|group| [group.clone(), group.clone()]).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

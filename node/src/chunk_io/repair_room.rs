@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - Background work leaves room for uploads. Only a shard that returns to its device, or goes to
-//!   that device's successor, may fill it, because the cluster is then no fuller than before. So may
-//!   one that an upload could not store.
+//!   that device's successor, may fill it, because the cluster is then no fuller than before. So
+//!   may one that an upload could not store.
 //! - Work that frees a device never waits because the device is full.
 
 use std::collections::BTreeMap;

@@ -52,7 +52,8 @@ pub(super) struct PlanArguments {
     #[arg(long, value_name = "FILE", env = "SKEP_CONFIG", hide_env_values = true)]
     config: Option<PathBuf>,
     /// Overrides a configuration key from the file or the environment; can be repeated.
-    #[arg(long, value_name = "SECTION.KEY=VALUE", value_parser = key_value, conflicts_with = "file")]
+    #[arg(long, value_name = "SECTION.KEY=VALUE", value_parser = key_value)]
+    #[arg(conflicts_with = "file")]
     set: Vec<(String, String)>,
     /// Contacts the node at this RPC address instead of the configured node.
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "file")]

@@ -27,7 +27,7 @@ pub fn next_sets(
     let shards = usize::from(profile.code.total());
     let start = |(index, group): (u32, &PlacementGroup)| {
         let pg = PgId { pool: id, index };
-        // A set begins anew if the code changes, since every chunk is encoded again, or if it was
+        // A set begins again if the code changes, since every chunk is encoded again, or if it was
         // never full. Keeping positions would leave a device at the same one in every group.
         if profile.code != pool.scheme.profile.code || group.acting.len() != shards {
             ideal_set(view, pg, profile)

@@ -81,8 +81,8 @@ proptest! {
         let (before, during) = failed.split_at(known.min(failed.len()));
         let failure = DeviceFailure::Down;
         let failures = before.iter().map(|id| (DeviceId(*id), failure)).collect();
-        let (mut plan, _sends) =
-            with_request(&RACKS, length, &failures, |it| WritePlan::begin(it, InstanceId::default()));
+        let first = InstanceId::default();
+        let mut plan = with_request(&RACKS, length, &failures, |it| WritePlan::begin(it, first).0);
         let mut counter = 0;
         for id in during {
             plan.handle(Event::Failed { device: DeviceId(*id), failure }, &mut || {

@@ -1,10 +1,6 @@
 //! The steps that a gateway adds to a restore. From level 2 on, the datasource plans all others.
 
-mod level1;
-
 use bytes::Bytes;
-
-pub use level1::{UndoPlan, undo};
 
 use crate::state::lineage;
 use crate::wire::meta::v1::batch_step::What;
@@ -33,7 +29,8 @@ pub fn recreate_parents(
 }
 
 /// Returns true if two file records have the same content and mtime.
-pub(crate) fn is_same_file(was: &CurrentRecord, is: &CurrentRecord) -> bool {
+#[must_use]
+pub fn is_same_file(was: &CurrentRecord, is: &CurrentRecord) -> bool {
     let has_same_bytes = was.size == is.size && was.blake3 == is.blake3 && !was.blake3.is_empty();
     (was.version == is.version || has_same_bytes) && was.mtime == is.mtime
 }

@@ -48,6 +48,8 @@ mod identity;
 mod indexes;
 #[path = "state_machine/contents/instances.rs"]
 mod instances;
+#[path = "state_machine/past/level1_planner.rs"]
+mod level1_planner;
 #[path = "state_machine/machines/levels.rs"]
 mod levels;
 #[path = "state_machine/lock_steps.rs"]

@@ -125,7 +125,10 @@ fn wrong_descriptions_are_refused_with_the_reason() {
 
 #[test]
 fn a_pool_of_an_earlier_release_protects_its_zones_once_it_grows() {
-    let node = |id: u64| json!({"id": id, "name": format!("n{id}"), "zone": format!("z{}", id % 3), "state": "active"});
+    let node = |id: u64| {
+        let zone = format!("z{}", id % 3);
+        json!({"id": id, "name": format!("n{id}"), "zone": zone, "state": "active"})
+    };
     let device = |id: u64| {
         json!({"id": id, "node": id, "weight": 931, "state": "active", "total_bytes": TB,
                "free_bytes": TB / 2, "live_bytes": TB / 2})

@@ -1,3 +1,5 @@
+//! Tests the choice of a scheme on typical and on awkward hardware.
+
 use super::*;
 use crate::cluster_view::{Device, DeviceState};
 use crate::ids::{DeviceId, NodeId};

@@ -2,11 +2,11 @@
 //! that tree.
 
 use super::group::{Group, id, path};
+use super::level1_planner::undo;
 use super::pair::{Pair, Tree, text, walk};
 use super::past_model::VersionBytes;
 use super::steps::{Place, Step, step};
 use proptest::prelude::*;
-use skep_metadata::undo::undo;
 use skep_metadata::wire::meta::v1::{
     BatchStep, ContentQuery, CurrentRecord, DeleteEntry, DeleteVersion, DiffPage, DiffQuery,
     Difference, EntryKind, HoldsStill, MoveEntry, Precondition, RestoreOptions, SetTimes,
@@ -54,7 +54,7 @@ fn plan_with_ids(base: &str, page: &DiffPage, first: u64) -> Vec<BatchStep> {
 fn undone(base: &str, differences: &[Difference], first: u64) -> Vec<What> {
     let mut numbers = first..;
     let mut draw = || *id(numbers.next().unwrap()).first_chunk::<16>().unwrap();
-    undo(&path(base).unwrap(), &differences.iter().collect::<Vec<_>>(), &mut draw).steps
+    undo(&path(base).unwrap(), &differences.iter().collect::<Vec<_>>(), &mut draw)
 }
 
 /// Restores the root in steps of `limit` differences. Differences that depend on each other are

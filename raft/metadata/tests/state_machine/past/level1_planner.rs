@@ -1,5 +1,5 @@
-//! Plans the batch with which level 1 restores a tree. The batch is a single command, so it
-//! either restores the tree or changes nothing.
+//! Plans the batch with which a gateway of level 1 restored a tree, so that the model can check the
+//! state machine of that level. The batch either restores the tree or changes nothing.
 //!
 //! Invariant: each step acts on the entry it was planned for. Existing entries are addressed by id.
 //! A name is used only as a destination, and the step is rejected if another entry has taken that
@@ -20,40 +20,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, VersionId};
 
-use super::{is_same_file, recreate_parents};
-use crate::state::access::reach::origin::is_bin_name;
-use crate::state::lineage;
-use crate::wire::meta::v1::batch_step::What;
-use crate::wire::meta::v1::{
+use skep_metadata::state::lineage;
+use skep_metadata::undo::{is_same_file, recreate_parents};
+use skep_metadata::wire::meta::v1::batch_step::What;
+use skep_metadata::wire::meta::v1::{
     CreateFolder, CurrentRecord, DeleteEntry, Difference, EntryKind, EntryPath, MoveEntry,
     Precondition, SetTimes, UseVersion,
 };
 
-/// The steps of a restore, and a summary of their effect.
-#[derive(Clone, Debug, Default)]
-pub struct UndoPlan {
-    /// The steps, in execution order.
-    pub steps: Vec<What>,
-    /// The number of files and folders to recreate.
-    pub made: u64,
-    /// The number of files whose old content becomes a new version.
-    pub reverted: u64,
-    /// The number of entries to move back to their old location.
-    pub moved: u64,
-    /// The number of entries to delete because they did not exist at the instant. A folder counts
-    /// as one.
-    pub removed: u64,
-    /// The ids of the current entries that receive the old content or members of an unrelated entry
-    /// (one of another [`lineage`]), only because they now have that entry's path.
-    pub namesakes: BTreeSet<Bytes>,
-}
-
 /// Plans the steps that undo `differences` at or below `base`. Calls `draw` to generate new ids.
-pub fn undo(
+pub(crate) fn undo(
     base: &EntryPath,
     differences: &[&Difference],
     draw: &mut dyn FnMut() -> [u8; 16],
-) -> UndoPlan {
+) -> Vec<What> {
     let moved = differences
         .iter()
         .filter(|difference| difference.moved)
@@ -62,7 +42,7 @@ pub fn undo(
         base,
         moved: moved.map(|was| was.entry.clone()).collect(),
         draw,
-        plan: UndoPlan::default(),
+        steps: Vec::new(),
     };
     planner.clear(differences);
     for difference in differences {
@@ -70,7 +50,7 @@ pub fn undo(
             planner.put(difference, was);
         }
     }
-    planner.plan
+    planner.steps
 }
 
 struct UndoPlanner<'a> {
@@ -78,7 +58,7 @@ struct UndoPlanner<'a> {
     /// The ids of the entries to move back.
     moved: BTreeSet<Bytes>,
     draw: &'a mut dyn FnMut() -> [u8; 16],
-    plan: UndoPlan,
+    steps: Vec<What>,
 }
 
 impl UndoPlanner<'_> {
@@ -122,9 +102,7 @@ impl UndoPlanner<'_> {
             steps.push((depth, What::DeleteEntry(delete)));
         }
         steps.sort_by_key(|(depth, _)| Reverse(*depth));
-        self.plan.steps.extend(steps.into_iter().map(|(_, step)| step));
-        self.plan.removed +=
-            count(differences.iter().filter(|one| one.was.is_none() && self.must_delete(one)));
+        self.steps.extend(steps.into_iter().map(|(_, step)| step));
     }
 
     /// Returns true if the entry now at this path must be deleted: it is neither moved back nor
@@ -144,14 +122,12 @@ impl UndoPlanner<'_> {
     /// Plans the steps that restore `was` at its old path.
     fn put(&mut self, difference: &Difference, was: &CurrentRecord) {
         let path = self.path(&difference.names);
-        self.plan.steps.extend(recreate_parents(&path, &difference.former_parents, self.draw));
+        self.steps.extend(recreate_parents(&path, &difference.former_parents, self.draw));
         let stays = difference.is.as_ref().filter(|_| self.stays(difference));
-        self.plan.namesakes.extend(difference.namesakes.iter().cloned());
         if difference.moved {
-            self.plan.steps.push(What::MoveEntry(moving(difference, &was.entry, path)));
-            self.plan.moved += 1;
+            self.steps.push(What::MoveEntry(moving(difference, &was.entry, path)));
             if difference.mtime_now != was.mtime {
-                self.plan.steps.push(What::SetTimes(SetTimes {
+                self.steps.push(What::SetTimes(SetTimes {
                     path: Some(by_id(&was.entry)),
                     mtime: was.mtime,
                 }));
@@ -161,13 +137,10 @@ impl UndoPlanner<'_> {
             if !difference.pruned && stays.is_some_and(|is| is_same_file(was, is)) {
                 return;
             }
-            let namesake = stays.filter(|is| !lineage::are_related(&is.entry, &was.entry));
-            self.plan.namesakes.extend(namesake.map(|is| is.entry.clone()));
             let use_version = self.file(difference, was, stays);
-            self.plan.steps.push(What::UseVersion(use_version));
-            if stays.is_some() { self.plan.reverted += 1 } else { self.plan.made += 1 }
+            self.steps.push(What::UseVersion(use_version));
         } else if let Some(stays) = stays {
-            self.plan.steps.push(What::SetTimes(SetTimes {
+            self.steps.push(What::SetTimes(SetTimes {
                 path: Some(by_id(&stays.entry)),
                 mtime: was.mtime,
             }));
@@ -179,8 +152,7 @@ impl UndoPlanner<'_> {
                 notes_of: was.entry.clone(),
                 ..CreateFolder::default()
             };
-            self.plan.steps.push(What::CreateFolder(folder));
-            self.plan.made += 1;
+            self.steps.push(What::CreateFolder(folder));
         }
     }
 
@@ -232,7 +204,7 @@ impl UndoPlanner<'_> {
 /// Returns a move that takes an entry to the path of `difference`, or out of the way until then.
 fn moving(difference: &Difference, entry: &Bytes, to: EntryPath) -> MoveEntry {
     let parent = difference.names.iter().rev().nth(1);
-    let bound_for_bin = parent.is_some_and(|parent| is_bin_name(parent));
+    let bound_for_bin = parent.is_some_and(|parent| parent.starts_with("recycle_bin"));
     MoveEntry { from: Some(by_id(entry)), to: Some(to), bound_for_bin, ..MoveEntry::default() }
 }
 
