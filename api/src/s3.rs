@@ -94,6 +94,11 @@ pub(crate) async fn serve(
     response
 }
 
+/// Renders a refusal that comes before S3 sees the request, so that its clients can read it.
+pub(crate) fn refusal(failure: crate::error_code::Failure, context: &RequestContext) -> Response {
+    failure::S3Failure::from(failure).respond(&context.request_id)
+}
+
 async fn answer(
     app: &App,
     address: Address,

@@ -31,7 +31,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_api::ports::growth::StorageGrowth;
-use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus, Warning};
+use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus, Warning, WarningKind};
 use skep_api::service::bucket_findings;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
@@ -50,6 +50,7 @@ use crate::cluster_map::{ClusterMap, ClusterMaps, PoolMap};
 use crate::device_health::DeviceHealth;
 use crate::measurements::{DeviceSizes, Measurements};
 use crate::peers::NodePeers;
+use crate::upgrade::old_peers;
 use crate::workers::due_steps::next_scheme;
 pub use deleted::DeletedScans;
 pub use details::DetailsSource;
@@ -127,8 +128,16 @@ impl StatusSource {
 
     /// Collects the current status of the cluster.
     pub async fn gather(&self) -> ClusterStatus {
-        let mut status = self.findings().await;
+        let (mut status, old_nodes) =
+            tokio::join!(self.findings(), old_peers::running(&self.metadata, &self.peers));
+        if !old_nodes.is_empty() {
+            // The refused calls of those nodes look like faults of the network.
+            status.warnings.retain(|warning| warning.kind != WarningKind::NodeFaulty);
+            status.warnings.splice(0..0, old_nodes);
+        }
         if self.metadata.is_removed() {
+            // A removed node never learns that the level has risen.
+            status.warnings.retain(|warning| warning.kind != WarningKind::NotServed);
             status.warnings.insert(0, Warning::node_removed());
         }
         let warning_kinds = status.warnings.iter().map(|warning| warning.kind).collect();

@@ -90,7 +90,18 @@ impl Upgrade {
 
     /// Reads the cluster's level, and asks every member for that of its folder.
     pub(crate) async fn status(&self) -> Result<UpgradeStatus, UpgradeError> {
-        let view = self.view().await?;
+        let view = match self.view().await {
+            Ok(view) => view,
+            Err(error) => {
+                let old = old_peers::running(&self.metadata, &self.peers).await;
+                let old: Vec<_> = old.into_iter().map(|warning| warning.text).collect();
+                return Err(if old.is_empty() {
+                    error.into()
+                } else {
+                    UpgradeError::NotReady(old)
+                });
+            }
+        };
         let mut members = view.nodes()?;
         members.retain(|node| node.state() != meta::NodeState::Removed);
         let asked = members.into_iter().map(|node| async move {

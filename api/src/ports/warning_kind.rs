@@ -107,8 +107,11 @@ kinds! {
         "the cluster's certificate for node {node} {end}: its log says why it was not renewed";
     UpgradeUnfinished upgrade_unfinished() Fault
         "an upgrade is not finished; see `skep upgrade status`";
+    OldNodeRunning old_node_running(id, previous) Critical "node {id} runs a release before \
+        {previous}, which this one refuses: stop it and start it with the new release, or go back \
+        to the old release on all nodes";
     NotServed not_served(reason) Critical
-        "{reason}";
+        "{reason}" after [OldNodeRunning];
     WorkerPaused worker_paused(name) Fault
         "the worker {name} is paused; `skep worker resume {name}` lets it continue";
 

@@ -116,8 +116,7 @@ impl Middleware {
         // An S3 request may name its bucket in the host.
         let full_path = if s3_address.is_some() { context.facts.path.as_str() } else { path };
         let admitted = admit_stranger(app, &context)
-            .and_then(|()| old_level::check(app, &context, s3_address.is_none().then_some(path)))
-            .map_err(RestFailure);
+            .and_then(|()| old_level::check(app, &context, s3_address.is_none().then_some(path)));
         let guess = self.guesses.guess(&request, full_path, has_whole_body);
         read_ids.guess(guess.groups.clone());
         let answer = async {
@@ -128,7 +127,8 @@ impl Middleware {
                     let handler = || self.routes.answer(request, s3_address, &context);
                     read_ids.clone().scope(run_metered(app, &context, &fields, peer, handler)).await
                 }
-                Err(refusal) => refusal.into_response(),
+                Err(refusal) if s3_address.is_some() => s3::refusal(refusal, &context),
+                Err(refusal) => RestFailure(refusal).into_response(),
             };
             let (status, took) = (response.status().as_u16(), started.elapsed());
             log_answer(&self.allowance, status, took);

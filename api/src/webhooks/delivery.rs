@@ -82,13 +82,15 @@ impl WebhookDelivery {
     }
 
     async fn deliver_next(&mut self) -> Result<(), WebhookFault> {
-        if self.worker.is_paused() {
+        // A paused hook still looks for its first waiting change, so that its lag shows.
+        if !self.worker.is_paused() {
+            // Wait before the read, because the user's rights may end while a message waits.
+            self.worker.admit(0).await;
+        } else if self.progress.waiting_since != 0 {
             self.feed = None;
             sleep(limits::LOOK_INTERVAL).await;
             return Ok(());
         }
-        // Wait before the read, because the user's rights may end while a message waits.
-        self.worker.admit(0).await;
         let (feed, stretch) = self.read().await?;
         if let Some(message) = &stretch.message {
             // The worker is about to end this task if the hook is gone, or is another node's.
@@ -97,6 +99,7 @@ impl WebhookDelivery {
                 sleep(limits::LOOK_INTERVAL).await;
                 return Ok(());
             }
+            self.note_waiting(message);
             if !self.worker.try_admit(1) {
                 return Ok(());
             }
@@ -137,15 +140,18 @@ impl WebhookDelivery {
         Ok((feed, stretch))
     }
 
-    async fn post(&mut self, message: &WebhookMessage) -> Result<(), WebhookFault> {
-        let service = self.app.service();
+    fn note_waiting(&mut self, message: &WebhookMessage) {
         match message.changes().first() {
             Some(oldest) => self.progress.waiting_since = oldest.stamp,
             None if self.progress.waiting_since == 0 => {
-                self.progress.waiting_since = service.now_micros();
+                self.progress.waiting_since = self.app.service().now_micros();
             }
             None => {}
         }
+    }
+
+    async fn post(&mut self, message: &WebhookMessage) -> Result<(), WebhookFault> {
+        let service = self.app.service();
         let receiver =
             self.receiver.take().map_or_else(|| WebhookReceiver::of(service, &self.record), Ok)?;
         receiver.post(service, &self.record, message).await?;

@@ -48,8 +48,9 @@ pub(crate) fn of(faults: &[&Warning]) -> Vec<WarningCause> {
             cause.warnings.push(text.clone());
             continue;
         }
-        // No node can be replaced without a quorum, which has its own advice.
-        let step = kind.next_step().filter(|_| kind != NodeSilent || !is_present(&NoQuorum));
+        // No node can be replaced without a quorum or a served level, which have their own advice.
+        let may_replace = ![NoQuorum, WarningKind::NotServed].iter().any(is_present);
+        let step = kind.next_step().filter(|_| kind != NodeSilent || may_replace);
         let next_step = step.map(str::to_owned);
         causes.push(WarningCause { kind, warnings: vec![text.clone()], next_step });
     }

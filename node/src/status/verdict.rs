@@ -123,8 +123,9 @@ mod tests {
         let remarks = "data_folder_on_zfs two_voters voters_crowded sole_replica \
             shared_file_system step_vetoed rebalance_needed profile_needs_zone one_copy \
             repair_queued quota_used_up quotas_omitted workspaces_overlap overlaps_omitted";
-        let critical = "log_gone data_folder_full https_certificate_due not_served \
-            datasource_unavailable all_devices_full room_short files_unreadable too_many_failures";
+        let critical = "log_gone data_folder_full https_certificate_due old_node_running \
+            not_served datasource_unavailable all_devices_full room_short files_unreadable \
+            too_many_failures";
         for text in ["reworded".to_owned(), Warning::one_copy(1).text, Warning::log_gone().text] {
             for (state, expected) in [("ok", remarks), ("critical", critical)] {
                 let names = WarningKind::ALL.iter().map(|kind| kind.name());

@@ -39,7 +39,8 @@ pub(super) fn check(
     name_flawed_nodes(status, replicas);
     let active: Vec<_> = status.nodes.iter().filter(|node| node.state == "active").collect();
     let needs_zones = status.pools.iter().any(|pool| {
-        pool.domain == "zone" && status.datasources.iter().any(|source| source.pool == pool.id)
+        (pool.domain == "zone" || pool.protects_zones)
+            && status.datasources.iter().any(|source| source.pool == pool.id)
     });
     for group in &status.groups {
         let wanted = targets.wanted(GroupId(group.id), active.len());

@@ -51,6 +51,7 @@ impl Upgrade {
                 status.obstacles.into_iter().chain([held]).collect()
             }
             Ok(status) => status.obstacles,
+            Err(UpgradeError::NotReady(old_nodes)) => old_nodes,
             Err(_no_quorum) => vec![NO_QUORUM.to_owned()],
         };
         let level = self.metadata.level();

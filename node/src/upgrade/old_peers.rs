@@ -7,9 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use skep_api::ports::Warning;
 use skep_metadata::level::Level;
 use skep_placement::ids::NodeId;
+use skep_raft::handle::Metadata;
 use skep_raft::options::Peers;
 use tokio::time::timeout;
 use tonic::Code;
@@ -27,14 +30,19 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The refusal to start beside a node of an older release.
 #[derive(Debug, thiserror::Error)]
-#[error(
-    "node {node} runs an older release at level {level}, and nothing was changed here. Either \
-     upgrade node by node to release {PREVIOUS_RELEASE} first and run `skep upgrade finish`, or \
-     stop all nodes and then start them all with this release"
-)]
-pub(crate) struct OldPeer {
-    node: NodeId,
-    level: Level,
+pub(crate) enum OldPeer {
+    #[error(
+        "node {node} runs an older release at level {level}, and nothing was changed here. Either \
+         upgrade node by node to release {PREVIOUS_RELEASE} first and run `skep upgrade finish`, \
+         or stop all nodes and then start them all with this release"
+    )]
+    Release { node: NodeId, level: Level },
+    #[error(
+        "node {node} runs an older release at level {level}, and nothing was changed here. The \
+         upgrade to {PREVIOUS_RELEASE} is unfinished: either start this node with that release and \
+         run `skep upgrade finish`, or stop all nodes and then start them all with this release"
+    )]
+    Unfinished { node: NodeId, level: Level },
 }
 
 /// The release that brought [`Level::OLDEST_SERVED`].
@@ -53,11 +61,29 @@ pub(crate) async fn refuse(config: &Config) -> Result<(), OldPeer> {
         if level.check_served().is_ok() {
             return Ok(());
         }
-        if Level::announced_in(&reply.version) < Level::NEWEST {
-            verdict = Err(OldPeer { node, level });
+        if is_refused(&reply) {
+            verdict = Err(OldPeer::Release { node, level });
+        } else if Level::announced_in(&reply.version) < Level::NEWEST {
+            verdict = verdict.and(Err(OldPeer::Unfinished { node, level }));
         }
     }
     verdict
+}
+
+/// Returns a warning for each peer that runs a release whose calls this node refuses. Such a peer
+/// has started after this node, and looks like one behind a firewall.
+pub(crate) async fn running(metadata: &Metadata, peers: &NodePeers) -> Vec<Warning> {
+    if metadata.level().check_served().is_ok() {
+        return Vec::new();
+    }
+    let others = peers.known().into_iter().filter(|node| *node != metadata.node());
+    let answers = join_all(others.map(|node| ask(peers, node))).await.into_iter().flatten();
+    let refused = answers.filter(|(_, reply)| is_refused(reply));
+    refused.map(|(node, _)| Warning::old_node_running(node, PREVIOUS_RELEASE)).collect()
+}
+
+fn is_refused(reply: &FolderLevelReply) -> bool {
+    Level::announced_in(&reply.version) < Level::OLDEST_SERVED
 }
 
 /// Returns `None` if the folder's level is served, or after an error, which the start then reports.

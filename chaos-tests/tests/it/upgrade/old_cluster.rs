@@ -135,6 +135,9 @@ async fn old_and_new_nodes_never_serve_together() {
         })
         .await;
         assert_not_served(&cluster, 0).await;
+        let status = json(&cluster, 0, "status").await;
+        assert_eq!(status["warning_kinds"][0], "old_node_running", "{}", status["warnings"]);
+        assert!(!status["warnings"].to_string().contains("firewall"), "{}", status["warnings"]);
 
         cluster.stop(2);
         cluster.start(2).await;
@@ -162,6 +165,7 @@ async fn assert_not_served(cluster: &ManualCluster, index: usize) {
         assert_eq!(answer.status(), 503, "{path}");
         let text = answer.text().await.unwrap();
         assert!(text.contains(NOT_SERVED), "{path}: {text}");
+        assert_eq!(text.contains("<Error>"), path.contains("X-Amz"), "{path}: {text}");
     }
     assert!(client.open("/healthz").await.unwrap().0.is_success());
 }
