@@ -13,6 +13,7 @@ use skep_api::secret::Secret;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, ClusterId, DeviceId, Generation, NodeId, RaftId};
+use skep_placement::pool_layout::Disk;
 use skep_placement::profile::Profile;
 use skep_raft::handle::Metadata;
 use time::OffsetDateTime;
@@ -31,7 +32,7 @@ use crate::node::metadata::{METADATA_FOLDER, metadata_options};
 use crate::peers::{AddressBook, NodePeers};
 use crate::tls::authority::{PublicKeyInfo, fingerprint, hex};
 use crate::tls::{Authority, NodeCredentials, NodeTls, PeerName};
-use crate::workers::placement::profile_record;
+use crate::workers::placement::{place_first, profile_record};
 
 /// The first node's ids.
 const FIRST_NODE: NodeId = NodeId(1);
@@ -214,6 +215,12 @@ pub(crate) fn device_record(
     }
 }
 
+fn empty_disk(folder: &std::path::Path) -> Option<Disk> {
+    let space = rustix::fs::statvfs(folder).ok()?;
+    let file_system = Some(rustix::fs::stat(folder).ok()?.st_dev);
+    Some(Disk { capacity_bytes: space.f_bavail.saturating_mul(space.f_frsize), file_system })
+}
+
 /// Starts a single-node system group, commits the first command and shuts the group down. Returns
 /// the ids of the devices.
 async fn begin(
@@ -236,6 +243,13 @@ async fn begin(
     let mut begun = metadata.init_cluster(command).await;
     if begun.is_ok() && homes == HomeLayout::Spread {
         begun = metadata.spread_homes().await.and(begun);
+    }
+    let mut begun = begun.map_err(|error| error.to_string());
+    if let Ok(first) = &begun {
+        let ids = first.done.numbers.iter().copied().map(DeviceId);
+        let disks =
+            ids.zip(&config.devices).filter_map(|(id, it)| Some((id, empty_disk(&it.path)?)));
+        begun = place_first(&metadata, disks.collect()).await.map_err(|it| it.detail).and(begun);
     }
     metadata.close().await;
     let begun = begun.map_err(|error| {

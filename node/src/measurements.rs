@@ -22,7 +22,11 @@ const TOTALS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The sizes of the devices that have reported.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct DeviceSizes(BTreeMap<DeviceId, DeviceSize>);
+pub(crate) struct DeviceSizes {
+    sizes: BTreeMap<DeviceId, DeviceSize>,
+    /// True if a device in service has not reported yet. A failed one reports, but has no size.
+    awaits_report: bool,
+}
 
 #[derive(Clone, Copy, Debug)]
 struct DeviceSize {
@@ -51,17 +55,22 @@ impl DeviceSizes {
             let size = DeviceSize { disk, upload_bytes: report.room_bytes.map(|_| upload_bytes) };
             Some((DeviceId(report.device), size))
         };
-        Self(view.devices().filter_map(reported).filter_map(size).collect())
+        let mut serving = view.devices().filter(|device| device.state.keeps_places());
+        Self {
+            sizes: view.devices().filter_map(reported).filter_map(size).collect(),
+            awaits_report: serving.any(|device| !reports.contains_key(&device.id)),
+        }
     }
 
     /// Returns the bytes that uploads can still write to a device, if it works and has reported.
     pub(crate) fn upload_bytes(&self, device: DeviceId) -> Option<u64> {
-        self.0.get(&device)?.upload_bytes
+        self.sizes.get(&device)?.upload_bytes
     }
 
     /// Returns the bytes of files that would fit if the devices held no shards.
     pub(crate) fn capacity_bytes(&self, view: &ClusterView, scheme: Scheme) -> u64 {
-        let capacity = |it: &Device| self.0.get(&it.id).map_or(0, |size| size.disk.capacity_bytes);
+        let capacity =
+            |it: &Device| self.sizes.get(&it.id).map_or(0, |size| size.disk.capacity_bytes);
         room(view, scheme, capacity).file_bytes
     }
 
@@ -105,11 +114,9 @@ impl Measurements {
 
     /// Returns the usage of a pool. Its contents are unknown until everything has reported.
     pub(crate) fn of_pool(&self, map: &ClusterMap, pool: PoolId) -> Usage {
-        let mut serving = map.view.devices().filter(|device| device.state.keeps_places());
-        let have_reported = serving.all(|device| self.devices.0.contains_key(&device.id));
         Usage {
-            contents: self.contents(map, pool).filter(|_| have_reported),
-            disks: self.devices.0.iter().map(|(id, size)| (*id, size.disk)).collect(),
+            contents: self.contents(map, pool).filter(|_| !self.devices.awaits_report),
+            disks: self.devices.sizes.iter().map(|(id, size)| (*id, size.disk)).collect(),
         }
     }
 
@@ -140,6 +147,14 @@ mod tests {
     use super::*;
 
     const GIB: u64 = 1 << 30;
+
+    #[test]
+    fn a_failed_disk_holds_up_no_step_but_a_new_one_does() {
+        let view = ClusterBuilder::nodes(2).view();
+        let failed = |device| (DeviceId(device), DeviceUsage { device, ..DeviceUsage::default() });
+        assert!(!DeviceSizes::new(&view, &[failed(1), failed(2)].into()).awaits_report);
+        assert!(DeviceSizes::new(&view, &[failed(1)].into()).awaits_report);
+    }
 
     #[test]
     fn folders_on_one_file_system_count_its_room_once() {

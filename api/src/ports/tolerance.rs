@@ -82,7 +82,8 @@ fn of_pool(status: &ClusterStatus, pool: &PoolStatus) -> Option<PoolTolerance> {
         status.devices.iter().filter(is_unreachable).map(domain_of).collect();
     let healthy = parity.min(domains.len().saturating_sub(1));
     let now = match affected.len() {
-        0 if status.full_redundancy => Some(healthy),
+        // The data of an unreachable device has then been rebuilt elsewhere.
+        _ if status.full_redundancy => Some(healthy),
         0 => Some(healthy.saturating_sub(usize::from(status.repair_queue > 0))),
         missing => healthy.checked_sub(missing),
     };

@@ -59,6 +59,8 @@ fn each_affected_failure_domain_counts_once() {
     assert_eq!(now("zone", &[0, 3]), Some(1));
     assert_eq!(now("node", &[0, 3]), Some(0));
     assert_eq!(now("device", &[0, 3]), None);
+    let rebuilt = ClusterStatus { full_redundancy: true, ..cluster("node", &[0]) };
+    assert_eq!(Tolerance::of(&rebuilt).pools[0].now, Some(2));
 }
 
 #[test]

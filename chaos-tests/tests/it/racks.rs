@@ -33,7 +33,8 @@ async fn any_zone_can_fail_while_three_nodes_grow_to_twelve() {
 async fn a_single_node_survives_the_loss_of_either_disk() {
     let test = "a_single_node_survives_the_loss_of_either_disk";
     let Some(mut site) = Site::new(test).await else { return };
-    site.form(&[&[96, 128]]).await;
+    site.add("default", &[96, 128]).await;
+    assert_eq!(site::code(&site.until("a status", |_| true).await), "1+1", "from the first upload");
     site.store_every_kind().await;
     for disk in 0..2 {
         site.settle().await;

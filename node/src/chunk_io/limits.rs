@@ -143,3 +143,7 @@ pub const TAIL_STAT_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The number of changes, or of a file's versions, that the same check reads in one query.
 pub const TAIL_PAGE: u32 = 1_000;
+
+/// The age up to which a chunk that lacks a shard may use all the room that its upload could have.
+/// It bounds how many chunks a full disk can make larger.
+pub(super) const FRESH_CHUNK_AGE_MAX: Duration = Duration::from_secs(300);

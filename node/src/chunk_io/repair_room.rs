@@ -3,7 +3,7 @@
 //! Invariants:
 //! - Background work leaves room for uploads. Only a shard that returns to its device, or goes to
 //!   that device's successor, may fill it, because the cluster is then no fuller than before. So
-//!   may one that an upload could not store.
+//!   may a chunk whose upload has just had to give a shard up.
 //! - Work that frees a device never waits because the device is full.
 
 use std::collections::BTreeMap;
@@ -28,6 +28,8 @@ pub(super) struct RepairRoom {
     pub(super) map: Arc<ClusterMap>,
     pub(super) usage: BTreeMap<DeviceId, DeviceUsage>,
     pub(super) record: ChunkRecord,
+    /// True if the chunk was uploaded a few minutes ago at most.
+    pub(super) is_fresh: bool,
 }
 
 impl RepairRoom {
@@ -53,9 +55,11 @@ impl RepairRoom {
 
     /// Returns how far a shard of an erasure code may fill a device.
     pub(super) fn limit(&self, device: DeviceId, code: Code) -> FillLimit {
+        if self.is_fresh && self.lacks_shard_of_full_device() {
+            return FillLimit::Full;
+        }
         if code == self.record.code {
             let had_room = self.record.devices.iter().any(|old| self.is_in_place_of(device, *old));
-            let had_room = had_room || self.lacks_shard_of_full_device();
             return if had_room { FillLimit::Full } else { FillLimit::NearlyFull };
         }
         let frees_as_much = code.data() >= self.record.code.data()
@@ -115,13 +119,13 @@ impl RepairRoom {
         })
     }
 
-    /// Returns true if an upload gave a shard up because its device filled up. That shard may go
-    /// wherever the upload could have put it.
+    /// Returns true if a shard is missing, and its device has no room for it. An upload that gave
+    /// that shard up could have used any room, and any k.
     fn lacks_shard_of_full_device(&self) -> bool {
         (0..).zip(&self.record.devices).any(|(shard, device)| {
             self.record.lacks(shard)
                 && self.map.view.state(*device) == DeviceState::Up
-                && self.usage.get(device).map(DeviceUsage::condition) == Some(DeviceCondition::Full)
+                && !self.fits(*device, self.record.code, FillLimit::Full)
         })
     }
 

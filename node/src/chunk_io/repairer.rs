@@ -193,7 +193,13 @@ impl<'a> ChunkRepair<'a> {
     /// Plans background work, and makes the plan's writes keep to its limits.
     fn plan_within_room(&mut self) -> Result<Option<RepairPlan>, RepairError> {
         let usage = self.shared.health.usage();
-        let room = RepairRoom { map: Arc::clone(&self.map), usage, record: self.seen.clone() };
+        let age = super::clock_stamp().0.saturating_sub(self.record.recorded_at);
+        let room = RepairRoom {
+            map: Arc::clone(&self.map),
+            usage,
+            record: self.seen.clone(),
+            is_fresh: std::time::Duration::from_micros(age) < super::limits::FRESH_CHUNK_AGE_MAX,
+        };
         let plan = self.with_request(|request| room.plan(request))?;
         if matches!(plan, None | Some(RepairPlan::Wait(_))) && self.has_become_harmless()? {
             return Ok(Some(RepairPlan::Nothing));

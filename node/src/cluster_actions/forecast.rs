@@ -39,6 +39,8 @@ pub(super) struct Forecast {
     /// The hardware that must grow for the data to fit.
     bottlenecks: Vec<Bottleneck>,
     zones: ZoneProtection,
+    /// The erasure codes that change, before and after.
+    recoded: BTreeSet<(Code, Code)>,
     vetoes: BTreeMap<Scheme, Veto>,
 }
 
@@ -78,12 +80,14 @@ impl Forecast {
         let is_known = total < u64::MAX && changes.iter().all(|change| change.totals.is_some());
         let tightest = pools.iter().max_by_key(|(it, pool)| pool.shortage(after, **it, capacity));
         let limited = tightest.filter(|_| total < u64::MAX);
+        let codes = changes.iter().map(|it| (it.old.profile.code, it.new.profile.code));
         let vetoes = changes.iter().filter_map(|change| change.veto.clone());
         Self {
             bottlenecks: limited.map_or_else(Vec::new, |(scheme, pool)| {
                 room(after, pool.attainable(after, *scheme), capacity).bottlenecks
             }),
             zones: ZoneProtection::of(before, after, changes),
+            recoded: codes.filter(|(old, new)| old != new).collect(),
             vetoes: vetoes.map(|veto| (veto.scheme, veto)).collect(),
             capacity_bytes: is_known.then_some(total),
             lacking_bytes: shortage(after, &pools, capacity),
@@ -125,6 +129,12 @@ impl Forecast {
                 }
                 None => format!("; uploads with {profile} fail until more hardware joins"),
             };
+        }
+        for (old, new) in &self.recoded {
+            text += &format!("; all data of {old} is encoded again as {new}");
+            if new.parity() < old.parity() {
+                text += ", which survives fewer failures";
+            }
         }
         text += match self.zones {
             ZoneProtection::Unchanged => "",

@@ -29,7 +29,15 @@ impl ActionRequest<'_> {
 
     pub(super) fn set_zone(&self, name: &str, zone: String) -> Result<PreparedAction, Failure> {
         let node = find(self.view, name)?;
-        let message = format!("{} is in zone {zone}", title(&node));
+        let zone = zone.trim().to_owned();
+        let mut message = format!("{} is in zone {zone}", title(&node));
+        let nodes = self.view.nodes()?;
+        let members = || nodes.iter().filter(|it| it.state() != meta::NodeState::Removed);
+        if members().all(|other| other.zone != zone) {
+            let zones: std::collections::BTreeSet<_> = members().map(|it| &*it.zone).collect();
+            let zones = zones.into_iter().collect::<Vec<_>>().join(", ");
+            message += &format!("; that zone is new, and the zones so far are {zones}");
+        }
         Ok(prepared(What::SetZone(meta::SetZone { node: node.id, zone }), message))
     }
 

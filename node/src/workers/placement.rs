@@ -7,14 +7,16 @@
 //! Invariant: a proposal for a new device set includes the epoch (version number) that it was
 //! computed from. If the epoch has changed in the meantime, the proposal is rejected.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_api::error_code::{ErrorCode, Failure};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_metadata::wire::meta::v1::cluster_command::What;
 use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::{DeviceId, GroupId, PoolId};
-use skep_placement::pool_layout::{Usage, choose, next_sets};
+use skep_placement::pool_layout::{Contents, Disk, Usage, choose, next_sets};
 use skep_placement::profile::{FailureDomain, Profile};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
@@ -140,14 +142,36 @@ impl PlacementWorker {
     }
 
     async fn propose(&self, what: What) -> Result<(), ProposeError> {
-        let what = meta::command::What::Cluster(meta::ClusterCommand { what: Some(what) });
-        let command = meta::Command { what: Some(what), ..meta::Command::default() };
         self.worker.admit(1).await;
         let deadline = Instant::now() + BACKGROUND_DEADLINE;
-        self.metadata.propose(GroupId::SYSTEM, command, deadline).await?;
+        self.metadata.propose(GroupId::SYSTEM, command(what), deadline).await?;
         self.worker.done(1);
         Ok(())
     }
+}
+
+/// Lays out the pools of a new cluster before its node serves, if its disks allow a better profile
+/// than the first. Otherwise the first uploads would get no parity.
+pub(crate) async fn place_first(
+    metadata: &Metadata,
+    disks: BTreeMap<DeviceId, Disk>,
+) -> Result<(), Failure> {
+    let deadline = Instant::now() + BACKGROUND_DEADLINE;
+    let map = ClusterMap::build(&metadata.system(deadline).await?)
+        .map_err(|error| Failure::new(ErrorCode::Internal, error.to_string()))?;
+    let usage = Usage { contents: Some(Contents::default()), disks };
+    for (id, pool) in &map.pools {
+        if choose(&map.view, pool.state(), &usage).scheme != pool.scheme {
+            let what = What::SetPlacement(placement(&map, *id, pool, &usage));
+            metadata.propose(GroupId::SYSTEM, command(what), deadline).await?;
+        }
+    }
+    Ok(())
+}
+
+fn command(what: What) -> meta::Command {
+    let what = meta::command::What::Cluster(meta::ClusterCommand { what: Some(what) });
+    meta::Command { what: Some(what), ..meta::Command::default() }
 }
 
 /// Returns one command for each pool whose sets were computed for an older topology.

@@ -46,6 +46,7 @@ fn group_of(chunk: usize) -> PgId {
 struct PlayedCluster {
     map: ClusterMap,
     chunks: Vec<ChunkRecord>,
+    is_fresh: bool,
 }
 
 impl PlayedCluster {
@@ -53,7 +54,7 @@ impl PlayedCluster {
     fn filled(builder: &ClusterBuilder, profile: &str, percent: u64) -> Self {
         let Profile { code, domain } = profile.parse().unwrap();
         let map = ClusterMap { view: builder.view(), ..ClusterMap::default() };
-        let mut cluster = Self { map, chunks: Vec::new() };
+        let mut cluster = Self { map, chunks: Vec::new(), is_fresh: false };
         loop {
             let view = &cluster.map.view;
             let live = cluster.live_bytes();
@@ -108,7 +109,8 @@ impl PlayedCluster {
             failures: &full.map(|(id, _)| (*id, DeviceFailure::Full)).collect(),
         };
         let record = self.chunks[chunk].clone();
-        RepairRoom { map: Arc::new(self.map.clone()), usage, record }.plan(&request)
+        RepairRoom { map: Arc::new(self.map.clone()), usage, record, is_fresh: self.is_fresh }
+            .plan(&request)
     }
 
     /// Repairs until nothing changes. Returns true if all chunks then have the profile's shards.
@@ -174,6 +176,23 @@ fn a_larger_profile_stops_at_four_fifths_and_a_smaller_one_frees_full_devices() 
     cluster.join(9);
     assert!(cluster.repair_to("1+2"));
     assert!(PlayedCluster::filled(&ClusterBuilder::nodes(3), "1+2", 95).repair_to("2+1"));
+}
+
+#[test]
+fn only_a_fresh_upload_takes_a_smaller_k_beyond_four_fifths() {
+    let mut cluster = PlayedCluster::filled(&ClusterBuilder::nodes(6), "4+2", 85);
+    let full = cluster.chunks[0].devices[0];
+    let rest = DEVICE_BYTES - RESERVE_BYTES - cluster.live_bytes()[&full];
+    let code = "1+0".parse().unwrap();
+    cluster.chunks.push(ChunkRecord { code, length: rest, devices: vec![full], missing: 0 });
+    cluster.chunks[0].missing = 1;
+    assert_eq!(cluster.plan(0, "4+2".parse().unwrap()), None);
+    cluster.is_fresh = true;
+    let plan = cluster.plan(0, "4+2".parse().unwrap());
+    assert!(
+        matches!(plan, Some(RepairPlan::ReEncode { code, .. }) if code.total() == 5),
+        "{plan:?}"
+    );
 }
 
 #[test]

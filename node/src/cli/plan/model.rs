@@ -19,6 +19,8 @@ pub(super) struct ClusterModel {
     pub(super) pools: Vec<PoolModel>,
     /// All pools, of which a new profile may select one.
     pub(super) known_pools: BTreeMap<PoolId, PoolState>,
+    /// The size for which a weight of 1 stands, if a running cluster shows that.
+    pub(super) weight_unit_bytes: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -73,6 +75,10 @@ impl ClusterModel {
         Ok(())
     }
 
+    pub(super) fn weight_unit_bytes(&self) -> u64 {
+        self.weight_unit_bytes.unwrap_or(1 << 30)
+    }
+
     /// Adds empty disks, each with a file system of its own and the default reserve.
     pub(super) fn add_disks(&mut self, node: NodeId, sizes: &[u64]) -> Result<(), String> {
         if self.view.devices().count() + sizes.len() > DEVICES_MAX {
@@ -80,7 +86,7 @@ impl ClusterModel {
         }
         let first = self.view.devices().last().map_or(1, |last| last.id.0 + 1);
         for (id, bytes) in (first..).map(DeviceId).zip(sizes) {
-            let weight = u32::try_from(bytes >> 30).unwrap_or(u32::MAX).max(1);
+            let weight = u32::try_from(bytes / self.weight_unit_bytes()).unwrap_or(u32::MAX).max(1);
             let zone = self.nodes[&node].zone.clone();
             self.view.insert(Device { id, node, zone, weight, state: DeviceState::Up });
             let capacity_bytes = bytes - RESERVE_BYTES.min(bytes / 1_000 * RESERVE_THOUSANDTHS);

@@ -1,7 +1,7 @@
 //! Builds the model of a running cluster from its status.
 //!
-//! A device that does not answer counts with its weight, because a plan is about the cluster once
-//! it is whole again.
+//! A device that does not answer counts with its last known size, or else by its weight, because a
+//! plan is about the cluster once it is whole again.
 
 use serde::Deserialize;
 use skep_placement::cluster_view::{Device, DeviceState};
@@ -79,6 +79,12 @@ pub(super) fn model(status_json: &str) -> Result<ClusterModel, String> {
     for NodeRow { id, name, zone, state } in rows.nodes {
         model.nodes.insert(NodeId(id), NodeModel { name, zone, serves: state == "active" });
     }
+    // Weights have no fixed unit. The median device shows which one this cluster uses.
+    let measured = rows.devices.iter().filter(|row| row.total_bytes > 0);
+    let mut units: Vec<_> =
+        measured.map(|it| it.total_bytes / u64::from(it.weight.max(1))).collect();
+    units.sort_unstable();
+    model.weight_unit_bytes = units.get(units.len() / 2).copied().filter(|bytes| *bytes > 0);
     for device in &rows.devices {
         add_device(&mut model, device);
     }
@@ -99,11 +105,12 @@ fn add_device(model: &mut ClusterModel, row: &DeviceRow) {
         weight: row.weight,
         state: if serves { DeviceState::Up } else { DeviceState::Draining },
     });
-    if row.total_bytes > 0 && !matches!(row.state.as_str(), "silent" | "failed") {
-        let capacity_bytes =
-            row.live_bytes.saturating_add(row.room_bytes.unwrap_or(row.free_bytes));
-        model.disks.insert(id, Disk { capacity_bytes, file_system: row.file_system });
-    }
+    let capacity_bytes = if row.total_bytes > 0 && row.state != "failed" {
+        row.live_bytes.saturating_add(row.room_bytes.unwrap_or(row.free_bytes))
+    } else {
+        model.weight_unit_bytes().saturating_mul(row.weight.into())
+    };
+    model.disks.insert(id, Disk { capacity_bytes, file_system: row.file_system });
 }
 
 fn add_pool(

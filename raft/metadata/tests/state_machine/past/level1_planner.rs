@@ -215,7 +215,3 @@ fn by_id(entry: &Bytes) -> EntryPath {
 fn is_folder(record: &CurrentRecord) -> bool {
     record.kind == i32::from(EntryKind::Folder)
 }
-
-fn count<T>(some: impl Iterator<Item = T>) -> u64 {
-    u64::try_from(some.count()).unwrap_or(u64::MAX)
-}
