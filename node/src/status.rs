@@ -99,6 +99,19 @@ struct DatasourceCounters {
     below_profile: BelowProfile,
 }
 
+impl DatasourceCounters {
+    fn add_to(&self, status: &mut ClusterStatus) {
+        let Self { totals, below_profile } = self;
+        status.repair_queue += totals.repair_queue + totals.silent_chunks;
+        status.harmless_chunks += totals.harmless_chunks;
+        status.unreadable_chunks += totals.unreadable_chunks;
+        status.below_profile += below_profile.chunks.max(totals.below_profile_chunks);
+        status.below_profile_at_least |= below_profile.more;
+        status.awaiting_collection_bytes += awaiting_collection(totals);
+        status.unlinked_bytes = status.unlinked_bytes.saturating_add(totals.unlinked_bytes);
+    }
+}
+
 /// The number of queued chunks that are stored with a smaller erasure code than their profile
 /// requires.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -173,19 +186,12 @@ impl StatusSource {
         for (id, datasource) in &map.datasources {
             let mut row = datasource_row(&system, *id, datasource);
             match counted.get(&id.0) {
-                Some(DatasourceCounters { totals, below_profile }) => {
-                    row = counted_row(row, totals);
+                Some(counters) => {
+                    row = counted_row(row, &counters.totals);
                     let group = status.groups.iter().find(|group| group.id == id.0);
                     row.inlined.stored_bytes *= group.map_or(1, |it| it.voters.len() as u64);
-                    status.repair_queue += totals.repair_queue + totals.silent_chunks;
-                    status.harmless_chunks += totals.harmless_chunks;
-                    silent_chunks += totals.silent_chunks;
-                    status.unreadable_chunks += totals.unreadable_chunks;
-                    status.below_profile += below_profile.chunks.max(totals.below_profile_chunks);
-                    status.below_profile_at_least |= below_profile.more;
-                    status.awaiting_collection_bytes += awaiting_collection(totals);
-                    status.unlinked_bytes =
-                        status.unlinked_bytes.saturating_add(totals.unlinked_bytes);
+                    silent_chunks += counters.totals.silent_chunks;
+                    counters.add_to(&mut status);
                 }
                 None => status.warnings.push(self.silence_warning(&datasource.name, &replicas)),
             }

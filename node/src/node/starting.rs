@@ -194,39 +194,7 @@ impl StartingNode {
             ..AppOptions::default()
         };
         let app = App::new(parts, options);
-        self.tasks.spawn_when_served(
-            "webhooks",
-            &self.metadata,
-            app.clone().run_webhooks(self.tasks.stopping()),
-        );
-        self.tasks.spawn_when_served(
-            "office",
-            &self.metadata,
-            skep_api::watch_editor(app.clone(), self.tasks.stopping()),
-        );
-        self.tasks.spawn_when_served(
-            "mail",
-            &self.metadata,
-            app.service().clone().deliver_mail(self.tasks.stopping()),
-        );
-        self.tasks.spawn_when_served(
-            "errands",
-            &self.metadata,
-            app.clone().run_errands(ERRAND_INTERVAL, self.tasks.stopping()),
-        );
-        self.tasks.spawn_when_served(
-            "jobs",
-            &self.metadata,
-            Worker::new(app.service().clone(), base.identity.node).run(self.tasks.stopping()),
-        );
-        let (search, folder) = (app.search().clone(), base.config.node.data_dir.join("search"));
-        self.tasks.spawn_when_served(
-            "search",
-            &self.metadata,
-            search.run(app.service().clone(), folder, self.tasks.stopping()),
-        );
-        let backups = BackupScheduler::new(port.actions.clone(), &base.master, &base.config);
-        self.tasks.spawn_when_served("backups", &self.metadata, backups.run(self.tasks.stopping()));
+        self.spawn_client_work(base, &app, &port);
         let upgrade = Upgrade::new(self.metadata.clone(), base.peers.clone(), &base.folder);
         self.tasks.spawn("upgrade", upgrade.clone().run(self.tasks.stopping()));
         self.admin.provide(AdminParts {
@@ -244,6 +212,25 @@ impl StartingNode {
             log_folder: super::metadata::log_folder(&base.config),
         });
         Ok(NodeServices { storage, app, port })
+    }
+
+    /// Spawns the work that acts for clients, and therefore waits for a level that is served.
+    fn spawn_client_work(&self, base: &NodeBase, app: &App, port: &Port) {
+        let Self { tasks, metadata, .. } = self;
+        let stop = || tasks.stopping();
+        let service = || app.service().clone();
+        tasks.spawn_when_served("webhooks", metadata, app.clone().run_webhooks(stop()));
+        tasks.spawn_when_served("office", metadata, skep_api::watch_editor(app.clone(), stop()));
+        tasks.spawn_when_served("mail", metadata, service().deliver_mail(stop()));
+        let errands = app.clone().run_errands(ERRAND_INTERVAL, stop());
+        tasks.spawn_when_served("errands", metadata, errands);
+        let jobs = Worker::new(service(), base.identity.node);
+        tasks.spawn_when_served("jobs", metadata, jobs.run(stop()));
+        let folder = base.config.node.data_dir.join("search");
+        let search = app.search().clone().run(service(), folder, stop());
+        tasks.spawn_when_served("search", metadata, search);
+        let backups = BackupScheduler::new(port.actions.clone(), &base.master, &base.config);
+        tasks.spawn_when_served("backups", metadata, backups.run(stop()));
     }
 
     fn start_port(
