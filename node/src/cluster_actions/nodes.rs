@@ -1,5 +1,7 @@
 //! Drains and removes nodes.
 
+use std::collections::BTreeSet;
+
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::{ActionMode, PreparedAction};
 use skep_metadata::system_view::SystemView;
@@ -32,9 +34,9 @@ impl ActionRequest<'_> {
         let zone = zone.trim().to_owned();
         let mut message = format!("{} is in zone {zone}", title(&node));
         let nodes = self.view.nodes()?;
-        let members = || nodes.iter().filter(|it| it.state() != meta::NodeState::Removed);
+        let members = || nodes.iter().filter(|it| it.state() != NodeState::Removed);
         if members().all(|other| other.zone != zone) {
-            let zones: std::collections::BTreeSet<_> = members().map(|it| &*it.zone).collect();
+            let zones: BTreeSet<_> = members().map(|it| &*it.zone).collect();
             let zones = zones.into_iter().collect::<Vec<_>>().join(", ");
             message += &format!("; that zone is new, and the zones so far are {zones}");
         }
