@@ -237,9 +237,10 @@ impl StatusSource {
             devices: DeviceSizes::new(&map.view, &self.health.usage()),
             totals: counted.iter().map(|(id, it)| (DatasourceId(*id), it.totals)).collect(),
         };
-        for (id, _) in map.used_pools() {
+        for (id, pool) in map.used_pools() {
             let next = next_scheme(map, &self.health, id, &measured.of_pool(map, id));
             if let Some(row) = status.pools.iter_mut().find(|row| row.id == id.0) {
+                row.survives_zone = zones::has_safe_chunks(map, id, pool, &measured);
                 row.next_profile = next.map(|scheme| scheme.profile.to_string());
             }
         }

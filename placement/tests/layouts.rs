@@ -103,6 +103,7 @@ fn grow(pool: &Pool, change: impl FnOnce(&mut ClusterView)) -> Pool {
     if is == was && next.least_gains(pool) >= 64.0 {
         let moved = next.gains(pool).len() as f64 / next.least_gains(pool);
         report("moved", moved, &next);
+        report("copies", next.moved_copies(pool), &next);
         assert!(moved <= MOVED_MAX, "{moved} times the minimum has moved");
     }
     next

@@ -238,6 +238,8 @@ pub struct PoolStatus {
     pub automatic: bool,
     /// True if a zone gets at most m shards of a chunk.
     pub protects_zones: bool,
+    /// True if its stored chunks survive the loss of one zone, as far as the status knows.
+    pub survives_zone: bool,
     /// False for a pool of an earlier release, until its hardware grows or `skep rebalance` is run.
     pub balanced: bool,
     /// The profile that the pool is about to take, as `k+m/domain`.

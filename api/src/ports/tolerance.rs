@@ -81,11 +81,17 @@ fn of_pool(status: &ClusterStatus, pool: &PoolStatus) -> Option<PoolTolerance> {
     let affected: BTreeSet<_> =
         status.devices.iter().filter(is_unreachable).map(domain_of).collect();
     let healthy = parity.min(domains.len().saturating_sub(1));
+    let is_one_zone = || {
+        let nodes: BTreeSet<_> =
+            status.devices.iter().filter(is_unreachable).map(|device| device.node).collect();
+        let affected = status.nodes.iter().filter(|node| nodes.contains(&node.id));
+        pool.survives_zone && affected.map(|node| &node.zone).collect::<BTreeSet<_>>().len() == 1
+    };
     let now = match affected.len() {
         // The data of an unreachable device has then been rebuilt elsewhere.
         _ if status.full_redundancy => Some(healthy),
         0 => Some(healthy.saturating_sub(usize::from(status.repair_queue > 0))),
-        missing => healthy.checked_sub(missing),
+        missing => healthy.checked_sub(missing).or_else(|| is_one_zone().then_some(0)),
     };
     Some(PoolTolerance { pool: pool.id, domain: pool.domain.clone(), now, healthy })
 }

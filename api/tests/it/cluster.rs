@@ -64,6 +64,17 @@ fn each_affected_failure_domain_counts_once() {
 }
 
 #[test]
+fn a_whole_zone_may_be_down_if_the_pool_survives_that() {
+    for (survives_zone, offline, now) in
+        [(true, &[0, 3][..], Some(0)), (false, &[0, 3], None), (true, &[0, 1], None)]
+    {
+        let mut status = cluster("node", offline);
+        status.pools[0] = PoolStatus { code: "2+1".into(), survives_zone, ..PoolStatus::default() };
+        assert_eq!(Tolerance::of(&status).pools[0].now, now, "{offline:?}");
+    }
+}
+
+#[test]
 fn pending_repairs_lower_the_tolerance() {
     let tolerance = Tolerance::of(&ClusterStatus { repair_queue: 5, ..cluster("node", &[]) });
     assert_eq!((tolerance.pools[0].now, tolerance.pools[0].healthy), (Some(1), 2));

@@ -56,7 +56,7 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
         });
         status.warnings.extend(warnings.filter(|_| of_shards > 0).collect::<Vec<_>>());
     }
-    if domain == "device" && healthy > 0 && status.nodes.len() == 1 {
+    if domain == "device" && of_shards > 0 && status.nodes.len() == 1 {
         status.warnings.push(Warning::sole_replica());
     }
     status.can_fail = FailureMargin { domain: domain.to_owned(), now, healthy };

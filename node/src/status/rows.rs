@@ -274,6 +274,7 @@ pub(super) fn pool_row(id: u64, pool: &crate::cluster_map::PoolMap) -> PoolStatu
         automatic: pool.automatic,
         protects_zones: pool.scheme.protects_zones,
         balanced: pool.balanced,
+        survives_zone: false,
         next_profile: None,
         placement_groups: pool.count.get(),
         incomplete: u32::try_from(incomplete).unwrap_or(u32::MAX),

@@ -7,13 +7,16 @@ use std::collections::BTreeSet;
 
 use skep_api::ports::tolerance::ZoneMargin;
 use skep_api::ports::{ClusterStatus, Warning};
-use skep_placement::cluster_view::Device;
+use skep_metadata::wire::meta::v1::GroupTotals;
+use skep_placement::cluster_view::{Device, DeviceState};
+use skep_placement::ids::PoolId;
 use skep_placement::pool_layout::{Scheme, ZONES_MIN, named_zones};
 use skep_raft::wire::raft::v1::ReplicaStatus;
 
 use super::margin::spare_domains;
 use super::stop_check::reliable_voters;
-use crate::cluster_map::ClusterMap;
+use crate::cluster_map::{ClusterMap, PoolMap};
+use crate::measurements::Measurements;
 
 /// Sets `zone_can_fail` in a cluster with several named zones.
 pub(super) fn add_to(status: &mut ClusterStatus, map: &ClusterMap, replicas: &[ReplicaStatus]) {
@@ -45,6 +48,24 @@ pub(super) fn add_to(status: &mut ClusterStatus, map: &ClusterMap, replicas: &[R
     }
     status.warnings.extend(too_wide);
     status.zone_can_fail = Some(ZoneMargin { now: now && healthy, healthy });
+}
+
+/// Returns true unless a chunk of a pool may still have to move in order to survive a zone. Once a
+/// device is out, repairs exceed the limit on purpose, and unreadable chunks are counted exactly.
+pub(super) fn has_safe_chunks(
+    map: &ClusterMap,
+    id: PoolId,
+    pool: &PoolMap,
+    measured: &Measurements,
+) -> bool {
+    let is_safe = |totals: &GroupTotals| {
+        map.is_scanned(totals)
+            && totals.repair_queue == totals.damaged_chunks + totals.harmless_chunks
+    };
+    let mut own = map.datasources.iter().filter(|(_, datasource)| datasource.pool == id);
+    pool.scheme.survives_zone(&map.view)
+        && (map.view.devices().any(|device| device.state == DeviceState::Out)
+            || own.all(|(id, _)| measured.totals.get(id).is_some_and(is_safe)))
 }
 
 /// Returns true if enough failure domains take uploads, whichever zone is down.

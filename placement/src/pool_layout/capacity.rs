@@ -125,8 +125,16 @@ impl<'a> Capacities<'a> {
             return Vec::new();
         }
         let most = left.0.values().flat_map(BTreeMap::values).copied().max().unwrap_or(0);
+        // A zone that could hold its m shards at a greater depth needs no disk, not even in a node
+        // that is full.
+        let deeper = self.depth(scheme) * (UNUSABLE_PARTS + 1) / UNUSABLE_PARTS + 1;
+        let is_short = |zone: &str| {
+            let rooms = self.0.get(zone).into_iter().flat_map(BTreeMap::values);
+            let usable: u128 = rooms.map(|room| deeper.min(*room)).sum();
+            scheme.zone_shards_max().is_none_or(|shards| usable < u128::from(shards) * deeper)
+        };
         let mut bottlenecks = Vec::new();
-        for (zone, domains) in &left.0 {
+        for (zone, domains) in left.0.iter().filter(|(zone, _)| is_short(zone)) {
             let used_up = domains.iter().filter(|(_, room)| **room * UNUSABLE_PARTS < most);
             if scheme.protects_zones && used_up.clone().count() == domains.len() {
                 bottlenecks.push(Bottleneck::Zone((*zone).to_owned()));
@@ -222,5 +230,7 @@ mod tests {
         assert_eq!((protected.scheme_file_bytes, protected.file_bytes), (600, 900));
         assert_eq!(protected.bottlenecks, [Bottleneck::Zone("z3".to_owned())]);
         assert_eq!(room_of(&zones, "4+2", false).file_bytes, 1_000);
+        let beside_large = room_of(&[&[400], &[10, 3_200], &[400]], "2+1", true).bottlenecks;
+        assert_eq!(beside_large, ["z1", "z3"].map(|zone| Bottleneck::Zone(zone.to_owned())));
     }
 }

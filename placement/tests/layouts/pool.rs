@@ -79,6 +79,21 @@ impl Pool {
         gained.copied().collect()
     }
 
+    /// Returns the places for whole copies that have changed their device since `before`, divided by
+    /// the least that gives every device as many of them as it has now.
+    pub(crate) fn moved_copies(&self, before: &Self) -> f64 {
+        let code = self.state.scheme.profile.code.whole_copies();
+        let mut changes = BTreeMap::<DeviceId, f64>::new();
+        let mut moved = 0.0;
+        for (is, was) in self.groups.iter().zip(&before.groups) {
+            let (is, was) = (is.home(code), was.home(code));
+            moved += is.iter().filter(|id| !was.contains(id)).count() as f64;
+            is.iter().for_each(|id| *changes.entry(*id).or_default() += 1.0);
+            was.iter().for_each(|id| *changes.entry(*id).or_default() -= 1.0);
+        }
+        moved / changes.values().map(|change| change.max(0.0)).sum::<f64>().max(1.0)
+    }
+
     /// Returns the places that must move for every device to get its new share.
     pub(crate) fn least_gains(&self, before: &Self) -> f64 {
         let had = before.shares();

@@ -717,6 +717,7 @@ export interface components {
             next_profile?: string | null;
             placement_groups: number;
             protects_zones: boolean;
+            survives_zone: boolean;
         };
         PoolTolerance: {
             domain: string;

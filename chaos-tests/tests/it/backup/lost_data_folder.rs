@@ -56,7 +56,9 @@ async fn a_single_node_is_restored_from_its_devices_alone() {
     }
     settled(&cluster, 1, |status| status["full_redundancy"] == true).await;
     let status = skep(&cluster, 0, "status");
-    assert!(status.out.contains("1 device, but not the disk of a data folder"), "{status:?}");
+    // The three devices of this test are folders on one disk.
+    assert!(status.out.contains("without an outage: nothing"), "{status:?}");
+    assert!(status.err.contains("so they fail together"), "{status:?}");
     assert!(status.err.contains("`skep backup --offline`"), "{status:?}");
     await_spares(&cluster).await;
     cluster.kill(0);

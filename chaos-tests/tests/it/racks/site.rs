@@ -261,6 +261,12 @@ impl Site {
             .await;
         }
         self.check_files(others[1], &lost).await;
+        wait_for("a status that reports no outage", READABLE_WITHIN, async || {
+            let text = self.skep(others[0], "status --json")?;
+            let status: Value = serde_json::from_str(&text).unwrap();
+            if status["can_fail"]["now"] == 0 { Ok(()) } else { Err(text) }
+        })
+        .await;
         self.start(&lost).await;
         self.settle().await;
     }
