@@ -2,13 +2,16 @@
 //! `service/content/verdict.rs` enforces the verdicts.
 //!
 //! Invariants:
-//! - Only the scanner's explicit OK after the last byte makes a content clean.
+//! - Only the scanner's explicit OK after the last byte of every piece makes a content clean.
 //! - A fault of the scanner is never stored as a verdict.
 
 pub(crate) mod administration;
 mod clamd;
 mod limits;
+mod pieces;
 mod worker;
+
+use std::ops::Range;
 
 use futures_util::future::BoxFuture;
 use skep_metadata::wire::meta::v1::{
@@ -16,12 +19,13 @@ use skep_metadata::wire::meta::v1::{
     Verdict, VerdictKind, answer, command, content_command, query,
 };
 use skep_placement::ids::DatasourceId;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use self::clamd::ScanFault;
 use crate::error_code::{ErrorCode, Failure, ScanRefusal};
 use crate::ports::outside::OutsideServer;
-use crate::ports::scanning::ContentScanner;
+use crate::ports::scanning::{ContentScanner, ScanWait};
 use crate::request::read_ids;
 use crate::service::jobs::worker::cluster_context;
 use crate::service::people::identity::record_id;
@@ -33,8 +37,15 @@ impl ContentScanner for Service {
         settings: &'a ScannerSettings,
         datasource: DatasourceId,
         target: ScanTarget,
+        wait: ScanWait,
     ) -> BoxFuture<'a, Result<Verdict, Failure>> {
-        Box::pin(judge(self, settings, datasource, target))
+        match wait {
+            _ if !pieces::is_large(settings, target.size) => {
+                Box::pin(judge_small(self, settings, datasource, target))
+            }
+            ScanWait::Briefly => Box::pin(judge_in_background(self, settings, datasource, target)),
+            ScanWait::ToTheEnd => Box::pin(judge_large(self, settings, datasource, target)),
+        }
     }
 
     fn keep_scanning(&self) -> BoxFuture<'_, ()> {
@@ -42,7 +53,7 @@ impl ContentScanner for Service {
     }
 }
 
-async fn judge(
+async fn judge_small(
     service: &Service,
     settings: &ScannerSettings,
     datasource: DatasourceId,
@@ -52,54 +63,132 @@ async fn judge(
     let lock = scans.lock_of(datasource, target.content);
     let waiting = timeout(limits::TURN_WAIT + limits::scan_time(target.size), lock.acquire());
     let _alone = waiting.await.map_err(|_elapsed| not_scanned())?;
-    let stored = stored_verdict(service, datasource, target.content).await?;
-    if let Some(verdict) = stored.filter(|it| !settings.wants_scan(target.size, Some(it))) {
+    if let Some(verdict) = valid_verdict(service, settings, datasource, &target).await? {
         return Ok(verdict);
     }
     let turn = timeout(limits::TURN_WAIT, scans.turns.acquire()).await;
     let turn = turn.map_err(|_elapsed| not_scanned())?;
     let verdict = scan(service, settings, datasource, &target).await?;
     drop(turn);
+    Ok(keep(service, datasource, target, verdict).await)
+}
+
+/// Waits for as long as the pieces take. Each has a time limit of its own.
+async fn judge_large(
+    service: &Service,
+    settings: &ScannerSettings,
+    datasource: DatasourceId,
+    target: ScanTarget,
+) -> Result<Verdict, Failure> {
+    let lock = service.scans().lock_of(datasource, target.content);
+    let _alone = lock.acquire().await;
+    scan_large(service, settings, datasource, target).await
+}
+
+/// Waits briefly for the scan of a large content, which goes on when its reader has left.
+async fn judge_in_background(
+    service: &Service,
+    settings: &ScannerSettings,
+    datasource: DatasourceId,
+    target: ScanTarget,
+) -> Result<Verdict, Failure> {
+    let lock = service.scans().lock_of(datasource, target.content);
+    let judged = async {
+        let alone = lock.acquire_owned().await;
+        let (sender, verdict) = oneshot::channel();
+        let own_service = service.clone();
+        let settings = settings.clone();
+        service.scans().detach(async move {
+            let _alone = alone;
+            let scanned = scan_large(&own_service, &settings, datasource, target).await;
+            let _reader_may_have_left = sender.send(scanned);
+        });
+        verdict.await.unwrap_or_else(|_not_run| Err(not_scanned()))
+    };
+    timeout(limits::TURN_WAIT, judged).await.unwrap_or_else(|_elapsed| Err(still_scanning()))
+}
+
+/// Scans a large content, whose lock the caller holds, unless that has just been done.
+async fn scan_large(
+    service: &Service,
+    settings: &ScannerSettings,
+    datasource: DatasourceId,
+    target: ScanTarget,
+) -> Result<Verdict, Failure> {
+    if let Some(verdict) = valid_verdict(service, settings, datasource, &target).await? {
+        return Ok(verdict);
+    }
+    let mut worst = Verdict { kind: VerdictKind::Clean.into(), ..Verdict::default() };
+    for piece in pieces::of(settings, target.size) {
+        // Large contents take turns piece by piece, so that a huge one holds up no other.
+        let _turn = service.scans().piece_turns.acquire().await;
+        let verdict = scan_piece(service, settings, datasource, target.content, piece).await?;
+        if worst.kind() == VerdictKind::Clean || verdict.kind() == VerdictKind::Infected {
+            worst = verdict;
+        }
+        if worst.kind() == VerdictKind::Infected {
+            break;
+        }
+    }
+    Ok(keep(service, datasource, target, worst).await)
+}
+
+async fn keep(
+    service: &Service,
+    datasource: DatasourceId,
+    target: ScanTarget,
+    verdict: Verdict,
+) -> Verdict {
     let new = NewVerdict { target: Some(target), verdict: Some(verdict.clone()) };
     let put = PutVerdicts { verdicts: vec![new], progress: None };
     if let Err(failure) = store(service, datasource, put).await {
         tracing::info!(%failure, "a verdict was not stored, so the next read scans again");
     }
-    Ok(verdict)
+    verdict
 }
 
 /// Reads a verdict that may have been stored since the request began.
-async fn stored_verdict(
+async fn valid_verdict(
     service: &Service,
+    settings: &ScannerSettings,
     datasource: DatasourceId,
-    content: u64,
+    target: &ScanTarget,
 ) -> Result<Option<Verdict>, Failure> {
     read_ids::forget();
-    let wanted = ContentQuery { content, chunks_max: 1, ..ContentQuery::default() };
-    Ok(match service.query_as_cluster(datasource, query::What::Content(wanted)).await?.what {
+    let wanted = ContentQuery { content: target.content, chunks_max: 1, ..ContentQuery::default() };
+    let stored = match service.query_as_cluster(datasource, query::What::Content(wanted)).await?.what
+    {
         Some(answer::What::Content(found)) => found.verdict.map(|boxed| *boxed),
         _ => None,
-    })
+    };
+    Ok(stored.filter(|verdict| !settings.wants_scan(target.size, Some(verdict))))
 }
 
+/// Scans a content that is not large.
 async fn scan(
     service: &Service,
     settings: &ScannerSettings,
     datasource: DatasourceId,
     target: &ScanTarget,
 ) -> Result<Verdict, Failure> {
+    scan_piece(service, settings, datasource, target.content, 0..target.size).await
+}
+
+async fn scan_piece(
+    service: &Service,
+    settings: &ScannerSettings,
+    datasource: DatasourceId,
+    content: u64,
+    piece: Range<u64>,
+) -> Result<Verdict, Failure> {
     let round = settings.round;
-    if target.size > settings.bytes_max {
-        let reason = "it is too large".to_owned();
-        return Ok(Verdict { kind: VerdictKind::TooLarge.into(), reason, round, stamp: 0 });
-    }
     if is_silent(service, &settings.address) {
         return Err(not_scanned());
     }
-    let wanted =
-        ContentQuery { content: target.content, length: target.size, ..ContentQuery::default() };
+    let length = piece.end - piece.start;
+    let wanted = ContentQuery { content, offset: piece.start, length, ..ContentQuery::default() };
     let bytes = service.read_as_cluster(datasource, wanted).await?;
-    match clamd::scan(&settings.address, bytes, limits::scan_time(target.size)).await {
+    match clamd::scan(&settings.address, bytes, limits::scan_time(length)).await {
         Ok(verdict) => Ok(Verdict { round, ..verdict }),
         Err(ScanFault::Unreadable(error)) => Err(error.into()),
         Err(fault) => {
@@ -153,6 +242,14 @@ fn is_silent(service: &Service, address: &str) -> bool {
 fn not_scanned() -> Failure {
     let why = "this file has not been scanned for viruses yet, and the scanner is not available; \
                try again later";
+    retry_later(why)
+}
+
+fn still_scanning() -> Failure {
+    retry_later("this large file is still being scanned for viruses; try again in a moment")
+}
+
+fn retry_later(why: &str) -> Failure {
     let failure = Failure::new(ErrorCode::Unavailable, why).retry_after(limits::RETRY_AFTER);
     Failure { scan: Some(ScanRefusal::NotScanned), ..failure }
 }

@@ -7,12 +7,26 @@ use futures_util::future::BoxFuture;
 use skep_metadata::wire::meta::v1::{ScanTarget, ScannerSettings, Verdict};
 use skep_placement::ids::DatasourceId;
 use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::error_code::Failure;
 
 /// The number of contents that a node scans at once for its readers.
 const READERS_SCANS_MAX: usize = 4;
+/// The number of pieces of large contents that a node scans at once.
+const PIECE_SCANS_MAX: usize = 2;
+/// The number of large contents whose scans can outlast their readers.
+const DETACHED_SCANS_MAX: usize = 64;
+
+/// The time for which a caller waits for the scan of a large content.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ScanWait {
+    /// The caller is a client, which is told to come back.
+    Briefly,
+    /// The caller is a job.
+    ToTheEnd,
+}
 
 /// The work of the virus scanner. `scanning` implements it for the service.
 pub(crate) trait ContentScanner {
@@ -22,6 +36,7 @@ pub(crate) trait ContentScanner {
         settings: &'a ScannerSettings,
         datasource: DatasourceId,
         target: ScanTarget,
+        wait: ScanWait,
     ) -> BoxFuture<'a, Result<Verdict, Failure>>;
 
     /// Scans new contents and watches the scanner, until the future is dropped.
@@ -32,6 +47,8 @@ pub(crate) trait ContentScanner {
 #[derive(Debug)]
 pub(crate) struct RunningScans {
     pub(crate) turns: Semaphore,
+    pub(crate) piece_turns: Semaphore,
+    detached: Mutex<JoinSet<()>>,
     /// A lock for each content that a reader is waiting for, by datasource and content.
     contents: Mutex<BTreeMap<(DatasourceId, u64), Weak<Semaphore>>>,
     /// The address of a scanner that has stopped answering, and when it last did so.
@@ -40,12 +57,39 @@ pub(crate) struct RunningScans {
 
 impl Default for RunningScans {
     fn default() -> Self {
-        let turns = Semaphore::new(READERS_SCANS_MAX);
-        Self { turns, contents: Mutex::default(), silence: Mutex::default() }
+        Self {
+            turns: Semaphore::new(READERS_SCANS_MAX),
+            piece_turns: Semaphore::new(PIECE_SCANS_MAX),
+            detached: Mutex::default(),
+            contents: Mutex::default(),
+            silence: Mutex::default(),
+        }
+    }
+}
+
+/// Ends a node's detached scans when it is dropped.
+pub(crate) struct DetachedScansGuard<'a>(&'a RunningScans);
+
+impl Drop for DetachedScansGuard<'_> {
+    fn drop(&mut self) {
+        self.0.detached.lock().expect("no holder of this lock panics").abort_all();
     }
 }
 
 impl RunningScans {
+    /// Runs a scan apart from its reader's request. It drops the scan if too many are running.
+    pub(crate) fn detach(&self, scan: impl Future<Output = ()> + Send + 'static) {
+        let mut detached = self.detached.lock().expect("no holder of this lock panics");
+        while detached.try_join_next().is_some() {}
+        if detached.len() < DETACHED_SCANS_MAX {
+            detached.spawn(scan);
+        }
+    }
+
+    pub(crate) fn end_detached_on_drop(&self) -> DetachedScansGuard<'_> {
+        DetachedScansGuard(self)
+    }
+
     /// Returns the lock that all readers of a content share.
     pub(crate) fn lock_of(&self, datasource: DatasourceId, content: u64) -> Arc<Semaphore> {
         let mut contents = self.contents.lock().expect("no holder of this lock panics");

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-/// The largest content that is scanned by default. Debian's `clamd` has the same limit.
+/// The largest piece that is scanned by default. Debian's `clamd` has the same limit.
 pub(super) const BYTES_MAX_DEFAULT: u64 = 25 << 20;
 /// The highest value of that setting. `clamd` cannot scan a larger file.
 pub(super) const BYTES_MAX_HIGHEST: u64 = (2 << 30) - 1;
+/// The number of bytes that two neighbouring pieces of a large content share.
+pub(super) const PIECE_OVERLAP_BYTES: u64 = 1 << 20;
 pub(super) const ADDRESS_BYTES_MAX: usize = 260;
 /// The maximum length of the scanner's answer. The name of a finding is part of it.
 pub(super) const ANSWER_BYTES_MAX: usize = 250;
@@ -18,7 +20,7 @@ pub(super) const PING_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 /// The time for which a node sends nothing to a silent scanner, unless a test succeeds.
 pub(super) const SILENCE_KEPT: Duration = Duration::from_secs(10);
-/// The time for which a reader waits for the scans of others.
+/// The time for which a reader waits for the scans of others, or for that of a large content.
 pub(super) const TURN_WAIT: Duration = Duration::from_secs(20);
 pub(super) const RETRY_AFTER: Duration = Duration::from_secs(10);
 

@@ -13,7 +13,7 @@ use skep_placement::ids::DatasourceId;
 use skep_raft::workers::WorkerName;
 use tokio::time::sleep;
 
-use super::{clamd, limits, not_scanned, note_fault, scan, store};
+use super::{clamd, judge_large, limits, not_scanned, note_fault, pieces, scan, store};
 use crate::error_code::Failure;
 use crate::service::activity::worker::led_datasources;
 use crate::service::content::verdict::scanner_of;
@@ -21,6 +21,7 @@ use crate::service::{Service, required};
 
 /// Runs until the future is dropped.
 pub(super) async fn run(service: &Service) {
+    let _ends_scans = service.scans().end_detached_on_drop();
     let ((), ()) = tokio::join!(watch_scanner(service), follow_groups(service));
 }
 
@@ -131,7 +132,11 @@ impl ScanBatch {
             .map(|target| async move {
                 worker.admit(1).await;
                 let _busy = worker.busy();
-                let scanned = scan(service, settings, datasource, &target).await;
+                let scanned = if pieces::is_large(settings, target.size) {
+                    judge_large(service, settings, datasource, target.clone()).await
+                } else {
+                    scan(service, settings, datasource, &target).await
+                };
                 (target, scanned)
             })
             .buffer_unordered(limits::WORKER_SCANS_MAX);
@@ -139,6 +144,8 @@ impl ScanBatch {
             left -= 1;
             queue.set(left);
             match scanned {
+                // The verdict on a large content is already stored, and may be a release by now.
+                Ok(_stored) if pieces::is_large(settings, target.size) => worker.done(1),
                 Ok(verdict) => {
                     worker.done(1);
                     self.verdicts.push(NewVerdict { target: Some(target), verdict: Some(verdict) });

@@ -1,6 +1,6 @@
 //! Tests virus scanning. The test with real sync clients is in `chaos-tests`.
 
-mod clamd;
+pub(crate) mod clamd;
 mod faults;
 mod ways;
 
@@ -24,7 +24,7 @@ impl Node {
         assert_eq!(answer.status, 200, "{}", answer.text());
     }
 
-    async fn scan_with(&self, clamd: &Clamd) {
+    pub(crate) async fn scan_with(&self, clamd: &Clamd) {
         self.set_scanner(json!({"Enabled": true, "Address": clamd.address})).await;
     }
 
@@ -127,7 +127,7 @@ async fn unscannable_files_pass_unless_they_are_refused() {
     let node = Node::start().await;
     node.scan_with(&clamd).await;
     node.set_scanner(json!({"MaxBytes": 40 * FILE_BYTES_MAX})).await;
-    let limits = [(3, "Limits.Exceeded"), (60, "StreamMaxLength"), (81, "too large")];
+    let limits = [(3, "Limits.Exceeded"), (60, "StreamMaxLength"), (81, "StreamMaxLength")];
     for (halves, _) in limits {
         node.write(&format!("common-files/{halves}"), &"x".repeat(halves * FILE_BYTES_MAX / 2))
             .await;
@@ -140,12 +140,29 @@ async fn unscannable_files_pass_unless_they_are_refused() {
         assert_eq!(node.release(refusal.text().split_whitespace().last().unwrap()).await, 200);
         assert!(node.read(&format!("common-files/{halves}")).await.is_ok(), "{halves}");
     }
-    // A file that was too large is scanned once the limit allows it.
-    node.set_scanner(json!({"MaxBytes": 1, "RefuseUnscannable": false})).await;
-    node.write("common-files/later", MARKER).await;
-    assert!(node.read("common-files/later").await.is_ok());
-    node.set_scanner(json!({"MaxBytes": 100})).await;
-    assert_eq!(node.read("common-files/later").await, Err(403));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_file_is_scanned_in_pieces_that_overlap() {
+    const PIECE: usize = 2 << 20;
+    let Some(clamd) = Clamd::with_limit(MARKER, PIECE).await else { return };
+    let node = Node::start().await;
+    node.scan_with(&clamd).await;
+    node.set_scanner(json!({"MaxBytes": PIECE, "RefuseUnscannable": true})).await;
+    let clean = "x".repeat(2 * PIECE + 5);
+    node.write("common-files/clean", &clean).await;
+    assert!(node.read("common-files/clean").await.is_ok_and(|text| text == clean));
+    for offset in [0, PIECE - 5, clean.len()] {
+        let path = format!("common-files/{offset}");
+        node.write(&path, &[&clean[..offset], MARKER, &clean[offset..]].concat()).await;
+        let refusal = node.dav("GET", &format!("/dav/{path}"), &[], "").await;
+        assert!(refusal.status == 403 && refusal.text().contains(FINDING), "at {offset}");
+    }
+    node.write("common-files/unread", &[&clean, MARKER].concat()).await;
+    let worker = node.start_worker();
+    node.wait_for_findings(4).await;
+    worker.stop().await;
     node.stop().await;
 }
 

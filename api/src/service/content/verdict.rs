@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - Nothing of an infected content is handed out until it is released, even if scanning is off.
-//! - An outdated verdict holds until a scan has replaced it.
+//! - An outdated verdict holds until a scan has replaced it, unless no scan had given it.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::OpenFile;
 use crate::error_code::{ErrorCode, Failure, ScanRefusal};
-use crate::ports::scanning::ContentScanner;
+use crate::ports::scanning::{ContentScanner, ScanWait};
 use crate::service::Service;
 
 /// The time for which a search waits for the verdicts that its excerpts need.
@@ -93,7 +93,8 @@ pub(crate) async fn verdict_for_copy(
     if let (Some(settings), Some(version), None) = (settings, &opened.version, &verdict)
         && settings.wants_scan(version.size, None)
     {
-        verdict = Some(Box::new(service.judge(&settings, from, target_of(entry, version)).await?));
+        let target = target_of(entry, version);
+        verdict = Some(Box::new(service.judge(&settings, from, target, ScanWait::ToTheEnd).await?));
     }
     Ok(verdict.filter(|verdict| verdict.is_final()))
 }
@@ -145,9 +146,10 @@ impl JudgedFile<'_> {
         let settings = settings.clone();
         drop(view);
         let target = target_of(self.entry, self.version);
-        match service.judge(&settings, self.datasource, target).await {
+        let outdated = self.verdict.filter(|verdict| verdict.kind() != VerdictKind::TooLarge);
+        match service.judge(&settings, self.datasource, target, ScanWait::Briefly).await {
             Ok(verdict) => self.admit(&verdict, Some(&settings)),
-            Err(failure) => self.admit(self.verdict.ok_or(failure)?, Some(&settings)),
+            Err(failure) => self.admit(outdated.ok_or(failure)?, Some(&settings)),
         }
     }
 

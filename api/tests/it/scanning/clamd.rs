@@ -11,13 +11,13 @@ use tokio::net::TcpStream;
 use crate::sign_in::smtp::report_skipped;
 
 /// A harmless text that the scanner takes for a virus, and its name for that.
-pub(super) const MARKER: &str = "skepmarkerforthescanner";
-pub(super) const FINDING: &str = "Skep.Test.Marker.UNOFFICIAL";
+pub(crate) const MARKER: &str = "skepmarkerforthescanner";
+pub(crate) const FINDING: &str = "Skep.Test.Marker.UNOFFICIAL";
 /// The scanner's `MaxFileSize`. Its `StreamMaxLength` is twice that.
-pub(super) const FILE_BYTES_MAX: usize = 256 << 10;
+pub(crate) const FILE_BYTES_MAX: usize = 256 << 10;
 
-pub(super) struct Clamd {
-    pub(super) address: String,
+pub(crate) struct Clamd {
+    pub(crate) address: String,
     process: Child,
     _folder: TempDir,
 }
@@ -31,7 +31,20 @@ impl Drop for Clamd {
 impl Clamd {
     /// Starts a scanner that finds this text. If the program is missing, reports the test as
     /// skipped and returns `None`.
-    pub(super) async fn finding(marker: &str) -> Option<Self> {
+    pub(crate) async fn finding(marker: &str) -> Option<Self> {
+        Self::with_limit(marker, FILE_BYTES_MAX).await
+    }
+
+    /// Starts such a scanner with another `MaxFileSize`.
+    pub(crate) async fn with_limit(marker: &str, file_bytes_max: usize) -> Option<Self> {
+        Self::with_signatures(&[("Skep.Test.Marker".into(), marker.into())], file_bytes_max).await
+    }
+
+    /// Starts a scanner that knows these names of findings, each with its text.
+    pub(crate) async fn with_signatures(
+        signatures: &[(String, String)],
+        file_bytes_max: usize,
+    ) -> Option<Self> {
         let path = std::env::var("SKEP_TOOLS_PATH").unwrap_or_default() + ":/usr/sbin";
         let program = || {
             let mut command = Command::new("clamd");
@@ -47,16 +60,18 @@ impl Clamd {
             let folder = TempDir::new().expect("a folder");
             let free = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr());
             let free = free.expect("a port");
-            let hex = hex_simd::encode_to_string(marker, hex_simd::AsciiCase::Lower);
-            let signature = format!("Skep.Test.Marker:0:*:{hex}\n");
+            let signature = String::from_iter(signatures.iter().map(|(name, text)| {
+                let hex = hex_simd::encode_to_string(text, hex_simd::AsciiCase::Lower);
+                format!("{name}:0:*:{hex}\n")
+            }));
             std::fs::write(folder.path().join("own.ndb"), signature).expect("it is written");
             let file = folder.path().join("clamd.conf");
             let settings = format!(
                 "Foreground yes\nDatabaseDirectory {}\nTCPAddr 127.0.0.1\nTCPSocket {}\n\
-                 MaxFileSize {FILE_BYTES_MAX}\nStreamMaxLength {}\nAlertExceedsMax yes\n",
+                 MaxFileSize {file_bytes_max}\nStreamMaxLength {}\nAlertExceedsMax yes\n",
                 folder.path().display(),
                 free.port(),
-                2 * FILE_BYTES_MAX
+                2 * file_bytes_max
             );
             std::fs::write(&file, settings).expect("it is written");
             let process = program().arg("-c").arg(file).spawn().expect("clamd starts");

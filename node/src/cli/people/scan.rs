@@ -50,10 +50,10 @@ enum ScanCommand {
         /// The datasources that are not scanned, or none. At first it is buckets.
         #[arg(long, value_name = "DATASOURCES", value_delimiter = ',')]
         exempt: Option<Vec<String>>,
-        /// The largest file that is scanned, at most clamd's MaxFileSize. At first it is 25MiB.
+        /// Larger files are scanned in pieces. Use at most clamd's MaxFileSize; at first, 25MiB.
         #[arg(long, value_name = "SIZE", value_parser = amount::size)]
         max_size: Option<u64>,
-        /// The fate of files that are too large or reach a limit of clamd. At first they pass.
+        /// The fate of files that reach a limit of clamd. At first they pass.
         #[arg(long, value_parser = ["pass", "refuse"])]
         unscannable: Option<String>,
         /// Skips the test.

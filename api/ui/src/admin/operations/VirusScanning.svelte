@@ -128,14 +128,14 @@
         </button>
       </div>
       <AmountField
-        label={t`Largest file to scan`}
+        label={t`Scan larger files in pieces of`}
         unit="MB"
         placeholder=""
         bind:value={settings.MaxBytes}
       />
       <Checkbox
         label={t`Block files that can’t be scanned`}
-        hint={t`Otherwise larger files pass, and so do those that reach a limit of the scanner.`}
+        hint={t`Otherwise the files that reach a limit of the scanner pass.`}
         bind:checked={settings.RefuseUnscannable}
       />
       <Checkboxes

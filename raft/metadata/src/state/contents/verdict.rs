@@ -38,7 +38,7 @@ impl ScannerSettings {
     #[must_use]
     pub fn wants_scan(&self, size: u64, verdict: Option<&Verdict>) -> bool {
         let is_outdated = |verdict: &Verdict| match verdict.kind() {
-            VerdictKind::TooLarge => size <= self.bytes_max,
+            VerdictKind::TooLarge => size <= self.bytes_max || verdict.round < self.round,
             VerdictKind::Infected | VerdictKind::Released => false,
             VerdictKind::Clean | VerdictKind::Unscannable | VerdictKind::Unspecified => {
                 verdict.round < self.round
