@@ -10,9 +10,8 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::objects::buckets;
 use crate::service::paths::place::Place;
 
-const LATER_SHARE: &str = "put contents into a cell or link that was created after \
-                                      that time, or into a bucket that was published since, and \
-                                      its users may never have seen them";
+const LATER_SHARE: &str = "put contents into a cell, link or public bucket that was created or \
+                           opened further after that time, and its users may never have seen them";
 
 /// Fails if the latest plan needs a consent that the request lacks.
 pub(super) fn check(
@@ -30,10 +29,12 @@ pub(super) fn check(
         || rights::escapes_by_name(view, &plan.renamed)?
     {
         Err(needs_consent("take something out of a place with restricted access"))
+    } else if plan.changes_notes && rights::has_rules_on_notes(view)? {
+        Err(needs_consent("bring back a content that a security policy may have hidden by its tags"))
     } else if rights::opens_any(view, place.datasource(), &plan.entered.iter().cloned().collect())?
     {
         Err(needs_consent(
-            "move something back into a shared folder, with what it has gained since",
+            "put something into a shared folder, whose users may never have seen it",
         ))
     } else {
         Ok(())
@@ -52,6 +53,8 @@ fn last_shared_at(view: &SystemView, place: &Place, receivers: &[Bytes]) -> Resu
                 Some(0) => buckets::level_four_at(view)?,
                 Some(changed_at) => changed_at,
             });
+            // A link may have been a drop box, or may have had a password.
+            last = last.max(share.link.as_ref().map_or(0, |_| share.changed_at));
             let roots = share.roots.iter().filter(|root| root.entry == *receiver);
             last = roots.map(|root| root.shared_at).fold(last, u64::max);
         }

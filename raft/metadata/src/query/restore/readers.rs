@@ -6,10 +6,12 @@ use std::collections::BTreeSet;
 use skep_placement::ids::EntryId;
 
 use super::{PastFolder, PastName, id_of};
+use crate::keys::CurrentKey;
+use crate::state::access::reach::former_places;
 use crate::state::files::tree::bytes_of;
 use crate::state::past::last_place::LastPlace;
-use crate::state::{limits, lineage};
-use crate::store::StateError;
+use crate::state::{limits, lineage, read};
+use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{RestorePlan, RestoredName};
 
 /// The fields of the same names in a [`RestorePlan`].
@@ -19,6 +21,7 @@ pub(super) struct ReaderChanges {
     left: BTreeSet<EntryId>,
     entered: BTreeSet<EntryId>,
     changes_paths: bool,
+    changes_notes: bool,
     renamed: Vec<RestoredName>,
 }
 
@@ -28,9 +31,47 @@ impl ReaderChanges {
         self.receivers.len() + self.left.len() + self.entered.len() < 3 * limits::BATCH_STEPS_MAX
     }
 
-    /// Notes that a file gets an old content.
-    pub(super) fn note_content(&mut self, folder: &PastFolder, file: EntryId) {
-        self.receivers.extend(folder.chain.iter().copied().chain([file]));
+    /// Notes that a file gets the content that it had at the stamp `at`.
+    pub(super) fn note_content(
+        &mut self,
+        state: &dyn ReadState,
+        folder: &PastFolder,
+        last: &LastPlace,
+        at: u64,
+    ) -> Result<(), StateError> {
+        self.receivers.extend(folder.chain.iter().copied().chain([last.located.entry]));
+        self.changes_notes |= last.records.first().is_some_and(|own| own.notes_changed_at > at);
+        self.note_surroundings(state, folder, last, at)
+    }
+
+    /// Notes how the folders above an entry have changed since `at`, when it last showed what it is
+    /// about to show again. Nobody moves those folders back, so the steps do not tell.
+    pub(super) fn note_surroundings(
+        &mut self,
+        state: &dyn ReadState,
+        folder: &PastFolder,
+        last: &LastPlace,
+        at: u64,
+    ) -> Result<(), StateError> {
+        if folder.is_bin {
+            return Ok(());
+        }
+        let to = &folder.chain;
+        let lacks = |chain: &[EntryId], folder: &EntryId| {
+            !chain.iter().any(|other| lineage::are_related(&other.0, &folder.0))
+        };
+        for then in former_places::chains_since(state, (last.located.entry, &last.above), at)? {
+            self.entered.extend(to.iter().filter(|it| !then.contains(it)));
+            self.left.extend(then.iter().filter(|it| lacks(to, it)));
+        }
+        for above in last.records.iter().skip(1).filter(|it| !it.is_bin()) {
+            let Ok(parent) = EntryId::try_from(above.parent.as_ref()) else { continue };
+            // A folder's own record changes when it is renamed or moved, but not with its members.
+            self.changes_paths = self.changes_paths
+                || read::get(state, &CurrentKey::new(parent, &above.name))?
+                    .is_some_and(|current| current.changed_at > at);
+        }
+        Ok(())
     }
 
     /// Notes that an entry returns from elsewhere. A deleted one counts as being where it was.
@@ -89,6 +130,7 @@ impl ReaderChanges {
             left,
             entered,
             changes_paths: self.changes_paths,
+            changes_notes: self.changes_notes,
             renamed: self.renamed,
             ..plan
         }

@@ -127,7 +127,9 @@ impl RestorePlanner<'_> {
         let is_listed = self.returns.len() < self.limit();
         if is_listed || self.readers.has_room() {
             if is_reverted {
-                self.readers.note_content(past.folder, last.located.entry);
+                self.readers.note_content(self.sight.state, past.folder, last, self.query.at)?;
+            } else if last.is_deleted() {
+                self.readers.note_surroundings(self.sight.state, past.folder, last, self.query.at)?;
             }
             if !is_in_place {
                 self.readers.note_move(past, last)?;

@@ -336,6 +336,14 @@ pub fn has_rules_on_paths(view: &SystemView) -> Result<bool, StateError> {
     Ok(Rules::of(view)?.test_paths())
 }
 
+/// Returns true if a security policy tests the notes of files.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn has_rules_on_notes(view: &SystemView) -> Result<bool, StateError> {
+    Ok(!Rules::of(view)?.tested_namespaces().is_empty())
+}
+
 /// Returns true if one of these changes of name could end a security policy's ban on reading.
 ///
 /// # Errors

@@ -128,8 +128,11 @@ impl UndoPlanner<'_> {
             is_bin,
         };
         let is_reverted = former.has_other_content(self.state, last)?;
+        let shown_at = former.until.saturating_sub(1);
         if is_reverted {
-            self.readers.note_content(folder, entry);
+            self.readers.note_content(self.state, folder, last, shown_at)?;
+        } else if last.is_deleted() {
+            self.readers.note_surroundings(self.state, folder, last, shown_at)?;
         }
         let is_moved = former.is_elsewhere(last);
         if is_moved {

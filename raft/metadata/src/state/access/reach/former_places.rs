@@ -176,3 +176,20 @@ pub(super) fn ancestors(place: &FormerPlace) -> impl Iterator<Item = EntryId> {
 fn concatenated(entries: &[EntryId]) -> impl Iterator<Item = u8> {
     entries.iter().flat_map(|entry| entry.0)
 }
+
+/// Returns each chain of folders that an entry may have been in at `stamp`, if it has moved since.
+/// A place that it has left twice keeps only the later stamp, so the first one need not be the
+/// true one. Recycle bins are left out.
+pub(crate) fn chains_since(
+    state: &dyn ReadState,
+    (entry, chain): (EntryId, &[EntryId]),
+    stamp: u64,
+) -> Result<Vec<Vec<EntryId>>, StateError> {
+    let mut chains = Vec::new();
+    for place in collect(state, entry, chain)? {
+        if place.left_at > stamp && !is_in_bin(state, &place)? {
+            chains.push(ancestors(&place).collect());
+        }
+    }
+    Ok(chains)
+}
