@@ -156,11 +156,11 @@ async fn valid_verdict(
 ) -> Result<Option<Verdict>, Failure> {
     read_ids::forget();
     let wanted = ContentQuery { content: target.content, chunks_max: 1, ..ContentQuery::default() };
-    let stored = match service.query_as_cluster(datasource, query::What::Content(wanted)).await?.what
-    {
-        Some(answer::What::Content(found)) => found.verdict.map(|boxed| *boxed),
-        _ => None,
-    };
+    let stored =
+        match service.query_as_cluster(datasource, query::What::Content(wanted)).await?.what {
+            Some(answer::What::Content(found)) => found.verdict.map(|boxed| *boxed),
+            _ => None,
+        };
     Ok(stored.filter(|verdict| !settings.wants_scan(target.size, Some(verdict))))
 }
 

@@ -15,6 +15,7 @@ mod banned_past;
 mod bins;
 mod browsing;
 mod canary;
+mod consent;
 mod copied_notes;
 mod deleted;
 mod duties;
@@ -46,7 +47,7 @@ mod through_shares;
 mod undeleting;
 mod undoing;
 mod uploads;
-mod webhooks;
+pub(crate) mod webhooks;
 
 /// The id of the workspace `common-files`.
 pub(crate) const COMMON: &str = "04040404-0404-0404-0404-040404040404";

@@ -24,6 +24,7 @@ mod shrinking;
 mod snapshot;
 mod steps;
 mod uploads;
+mod watchers;
 mod world;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -38,6 +39,8 @@ use world::World;
 
 /// The seeds that run at once, each on a node of its own. A run often waits for a job or the clock.
 const NODES: usize = 4;
+/// From this seed on, every seventh run has a virus scanner and webhooks.
+const WATCHED_FROM: u64 = 60_000;
 /// Unoptimised requests need large stacks.
 const STACK_BYTES: usize = 16 << 20;
 
@@ -95,10 +98,23 @@ async fn play_in_bucket(world: &World, steps: &[Step], outcome: &mut Outcome) ->
     player.finish().await
 }
 
+/// Draws the steps of a seed. Some runs get a virus scanner and webhooks.
+fn steps_of(seed: u64, count: usize) -> Vec<Step> {
+    let mut steps = generator::draw(seed, count);
+    if seed >= WATCHED_FROM && seed.is_multiple_of(7) {
+        match steps[0] {
+            Step::InBucket(_) => {}
+            Step::Begin { .. } => steps.insert(1, Step::Watch),
+            _ => steps.insert(0, Step::Watch),
+        }
+    }
+    steps
+}
+
 /// Runs a seed, and prints its shrunk steps if it fails.
 #[expect(clippy::print_stdout, reason = "a long run reports each failure at once")]
 fn run_seed(settings: &Settings, seed: u64) -> Outcome {
-    let steps = settings.replay.clone().unwrap_or_else(|| generator::draw(seed, settings.steps));
+    let steps = settings.replay.clone().unwrap_or_else(|| steps_of(seed, settings.steps));
     let bytes = settings::content_bytes(seed);
     steps::CONTENT_BYTES.set(bytes);
     let outcome = run(settings, &steps);

@@ -1,6 +1,6 @@
 //! Tests what webhooks deliver, in which order, and what faulty receivers can do.
 
-mod receiver;
+pub(crate) mod receiver;
 
 use std::time::Duration;
 

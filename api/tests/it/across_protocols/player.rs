@@ -22,6 +22,7 @@ use super::places::{Area, Place};
 use super::retention::Retention;
 use super::snapshot::Snapshot;
 use super::steps::{Content, Step, User};
+use super::watchers::Watchers;
 use super::world::World;
 
 /// True if a step was acknowledged, and false if it was refused or had nothing to act on.
@@ -48,6 +49,7 @@ pub(super) struct Player<'a> {
     deleted: BTreeSet<Place>,
     writes: u32,
     has_accidents: bool,
+    watchers: Option<Watchers>,
 }
 
 impl<'a> Player<'a> {
@@ -68,6 +70,7 @@ impl<'a> Player<'a> {
             deleted: BTreeSet::new(),
             writes: 0,
             has_accidents: false,
+            watchers: None,
         };
         player.snapshots = vec![player.look().await];
         player.oracle.remember(&player.snapshots[0]);
@@ -93,10 +96,16 @@ impl<'a> Player<'a> {
         self.check_tree()?;
         readers::check(self.world, &self.oracle, &self.snapshots, &self.entrances).await?;
         Box::pin(self.check_editors()).await?;
+        if let Some((watchers, now)) = self.watchers.as_mut().zip(self.snapshots.last()) {
+            watchers.check(&self.oracle, now)?;
+        }
         self.check_ids().await
     }
 
     pub(super) async fn finish(mut self) -> Result<(), Fault> {
+        if let Some(watchers) = &mut self.watchers {
+            watchers.stop_hooks(self.world).await?;
+        }
         self.check_past().await?;
         if self.has_accidents {
             return Box::pin(self.restore_all()).await;
@@ -108,6 +117,10 @@ impl<'a> Player<'a> {
         match step {
             Step::Begin { .. } => {
                 self.has_accidents = true;
+                Ok(true)
+            }
+            Step::Watch => {
+                self.watchers = Box::pin(Watchers::start(self.world)).await;
                 Ok(true)
             }
             Step::Undo(undo) => Box::pin(self.undo(undo)).await,

@@ -107,6 +107,8 @@ pub(super) struct Undo {
 pub(super) enum Step {
     /// Opens a run with accidents, which also checks the readers after the restores at its end.
     Begin { homes: Homes },
+    /// Switches the virus scanner on, and creates webhooks.
+    Watch,
     /// Previews an undo and runs it, with consent if that is asked for.
     Undo(Undo),
     /// Uploads the next content of the document at a name, or a new document if the name is free.

@@ -56,6 +56,8 @@ pub(super) struct World {
     worker: RunningWorker,
     /// True once the administrator's sync folder may have a stub under the slug of a home.
     has_stub: Cell<bool>,
+    /// True once the virus scanner is on.
+    pub(super) is_scanned: Cell<bool>,
     /// The start of the trace, if there is one.
     traced_since: Option<Instant>,
 }
@@ -85,7 +87,9 @@ impl World {
         let users = RefCell::new(users);
         let leavers = RefCell::default();
         let has_stub = Cell::new(false);
-        let world = Self { node, admin, users, leavers, cell, worker, has_stub, traced_since };
+        let is_scanned = Cell::new(false);
+        let world =
+            Self { node, admin, users, leavers, cell, worker, has_stub, is_scanned, traced_since };
         let [ana, bob] = [User::Ana, User::Bob].map(|user| world.node.home_group(&world.id(user)));
         assert_eq!(ana != bob, homes == Homes::Spread, "the homes are not {homes:?}");
         world.create_workspaces().await;
@@ -254,10 +258,15 @@ impl World {
             format!("{who} {} {} {}", request.method(), request.uri(), target.unwrap_or(body));
         let (parts, body) = self.node.open(request).await.into_parts();
         let body = to_bytes(body, usize::MAX).await.unwrap_or_default();
-        let answer = TestResponse { status: parts.status, headers: parts.headers, body };
+        let mut answer = TestResponse { status: parts.status, headers: parts.headers, body };
         let text = answer.text().replace(char::is_control, "");
         self.trace(format_args!("  {line} -> {} {text:.300}", answer.status.as_u16()));
         assert!(!answer.status.is_server_error(), "{line}: {} {text}", answer.status);
+        if self.is_scanned.get()
+            && let Some(shown) = super::watchers::inspected(&line, &answer.text())
+        {
+            answer.body = shown.into();
+        }
         answer
     }
 

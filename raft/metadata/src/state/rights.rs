@@ -37,9 +37,9 @@ pub use by_entry::{
 pub use dates::{is_named_by_policy, restriction_dates};
 pub use explain::{Cause, Explanation, Finding, LayerKind, Question, explain};
 pub use files::{
-    Target, confidential_entries, escapes_by_name, granted_entries, has_rules_on_notes, has_rules_on_paths, is_denied,
-    member_rights, opens_any, restrictions, restricts_alike, restricts_any, rights_in, rights_on,
-    workspaces_of,
+    Target, confidential_entries, escapes_by_name, granted_entries, has_rules_on_notes,
+    has_rules_on_paths, is_denied, member_rights, opens_any, restrictions, restricts_alike,
+    restricts_any, rights_in, rights_on, workspaces_of,
 };
 pub use heir::{Obstacle, Prospect, Succession, Surroundings};
 pub use scopes::scoped_ids;

@@ -30,12 +30,12 @@ pub(super) fn check(
     {
         Err(needs_consent("take something out of a place with restricted access"))
     } else if plan.changes_notes && rights::has_rules_on_notes(view)? {
-        Err(needs_consent("bring back a content that a security policy may have hidden by its tags"))
+        Err(needs_consent(
+            "bring back a content that a security policy may have hidden by its tags",
+        ))
     } else if rights::opens_any(view, place.datasource(), &plan.entered.iter().cloned().collect())?
     {
-        Err(needs_consent(
-            "put something into a shared folder, whose users may never have seen it",
-        ))
+        Err(needs_consent("put something into a shared folder, whose users may never have seen it"))
     } else {
         Ok(())
     }

@@ -13,11 +13,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::people_fixtures::text_of;
 
-pub(super) const ACCEPT: &str = "HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n";
+pub(crate) const ACCEPT: &str = "HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n";
 pub(super) const SILENCE: &str = "";
 
-pub(super) struct FakeReceiver {
-    pub(super) url: String,
+pub(crate) struct FakeReceiver {
+    pub(crate) url: String,
     log: Arc<Mutex<ReceiverLog>>,
     _task: AbortOnDropHandle<()>,
 }
@@ -36,7 +36,7 @@ struct ReceivedPost {
 }
 
 impl FakeReceiver {
-    pub(super) async fn start(answer: &str) -> Self {
+    pub(crate) async fn start(answer: &str) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let url = format!("http://{}/hook", listener.local_addr().expect("an address"));
         let log = ReceiverLog { answer: answer.to_owned(), ..ReceiverLog::default() };
@@ -59,6 +59,15 @@ impl FakeReceiver {
         let log = self.log.lock().expect("no panic");
         let posts = log.posts.iter().filter(|post| !post.body.contains(r#""type":"test""#));
         posts.map(|post| post.headers["webhook-id"].clone()).collect()
+    }
+
+    /// Returns the changes of all posts.
+    pub(crate) fn changes(&self) -> Vec<Value> {
+        let log = self.log.lock().expect("no panic");
+        let parsed = |post: &ReceivedPost| serde_json::from_str::<Value>(&post.body).expect("JSON");
+        let lists =
+            log.posts.iter().map(|post| parsed(post)["data"]["changes"].as_array().cloned());
+        lists.flatten().flatten().collect()
     }
 
     /// Checks the signatures, and returns a line for each accepted change or resync.

@@ -129,7 +129,12 @@ impl RestorePlanner<'_> {
             if is_reverted {
                 self.readers.note_content(self.sight.state, past.folder, last, self.query.at)?;
             } else if last.is_deleted() {
-                self.readers.note_surroundings(self.sight.state, past.folder, last, self.query.at)?;
+                self.readers.note_surroundings(
+                    self.sight.state,
+                    past.folder,
+                    last,
+                    self.query.at,
+                )?;
             }
             if !is_in_place {
                 self.readers.note_move(past, last)?;
