@@ -18,7 +18,7 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
 use crate::service::files::batch::{Step, check_step_count};
-use crate::service::files::tree::same_entry;
+use crate::service::files::tree::{parse_entry_id, same_entry};
 use crate::service::objects::spelling;
 use crate::service::paths::user_path::UserPath;
 
@@ -43,6 +43,9 @@ pub(crate) struct BatchOperation {
     pub path: String,
     /// MOVE: the new path.
     pub target: String,
+    /// MOVE: the id of a folder that the new path must be in, so that no other folder with its
+    /// path gets the node.
+    pub target_folder_uuid: String,
     /// PUT_FILE: the text, at most 4 KiB.
     pub contents: String,
     /// REVERT: the version to restore.
@@ -134,7 +137,9 @@ fn step_of(
             let from = tree.at(&path)?;
             let target = spelling::target(from.subject(), operation.target.parse()?);
             let to = Box::new(tree.at(&target)?);
-            Ok(Step::Move { from, to, overwrite: operation.overwrite, condition })
+            let folder = Some(operation.target_folder_uuid.as_str()).filter(|id| !id.is_empty());
+            let target_folder = folder.map(parse_entry_id).transpose()?;
+            Ok(Step::Move { from, to, overwrite: operation.overwrite, condition, target_folder })
         }
         "DELETE" => Ok(Step::Delete {
             at: tree.at(&path)?,

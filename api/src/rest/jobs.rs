@@ -36,7 +36,8 @@ pub(crate) mod scheduler;
             "JobName" = String,
             Path,
             description = "copy or move, with JsonParameters {nodes, target, targetParent} and \
-                optional nodeIds; or restore-instant, with {node, at} and optional intoShares"
+                optional nodeIds and targetFolderId; or restore-instant, with {node, at} and \
+                optional intoShares"
         )
     ),
     responses((status = 200, body = StartJobResponse), (status = 404, body = RestError))

@@ -128,6 +128,7 @@ mod examples;
         rest::page::listing::list,
         rest::page::listing::recent,
         rest::page::listing::usage,
+        rest::page::exposure::get_exposure,
         rest::page::merge::check_merge,
         rest::page::merge::merge_version,
         rest::page::signed::sign,

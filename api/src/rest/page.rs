@@ -20,6 +20,7 @@ pub(crate) mod bins;
 pub(crate) mod buckets;
 pub(crate) mod deletion;
 pub(crate) mod downloads;
+pub(crate) mod exposure;
 pub(crate) mod item_path;
 pub(crate) mod listing;
 pub(crate) mod merge;
@@ -43,6 +44,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/list/{*path}", get(listing::list))
         .route("/skep/recent/{*path}", get(listing::recent))
         .route("/skep/usage/{*path}", get(listing::usage))
+        .route("/skep/public/{*path}", get(exposure::get_exposure))
         .route("/skep/content", get(signed::content).post(signed::sign))
         .route("/skep/content/selection", post(selection::download))
         .route("/skep/merge/check", post(merge::check_merge))

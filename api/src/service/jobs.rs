@@ -120,7 +120,7 @@ impl TransferSources {
 
 impl Service {
     /// Queues a copy or a move. When the job runs, it rechecks the user's rights for each item.
-    /// Only `target_parent` and `node_ids` are taken from `sent`.
+    /// Only `target_parent`, `target_folder` and `node_ids` are taken from `sent`.
     ///
     /// # Errors
     /// [`ErrorCode::BadRequest`] for no sources or too many; [`ErrorCode::Unavailable`],
@@ -132,13 +132,18 @@ impl Service {
         sent: TransferParameters,
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
-        let TransferParameters { target_parent, node_ids, .. } = sent;
+        let TransferParameters { target_parent, target_folder, node_ids, .. } = sent;
         if !node_ids.is_empty() && node_ids.len() != sources.places().len() {
             return Err(Failure::new(ErrorCode::BadRequest, "nodeIds: send one for each node"));
         }
-        node_ids.iter().try_for_each(|id| crate::service::files::tree::same_entry(id).map(drop))?;
-        let parameters =
-            TransferParameters { target_parent, node_ids, ..TransferParameters::default() };
+        let mut ids = node_ids.iter().chain([&target_folder]);
+        ids.try_for_each(|id| crate::service::files::tree::same_entry(id).map(drop))?;
+        let parameters = TransferParameters {
+            target_parent,
+            target_folder,
+            node_ids,
+            ..TransferParameters::default()
+        };
         Ok(self.queue(target, sources, parameters, context).await?.job)
     }
 

@@ -13,6 +13,7 @@
 pub(crate) mod cells;
 mod delegation;
 mod downloads;
+pub(crate) mod exposure;
 pub(crate) mod hand_over;
 pub(crate) mod icons;
 pub(crate) mod links;

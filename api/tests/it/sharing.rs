@@ -5,6 +5,7 @@ mod cells;
 mod cookies;
 mod countries;
 mod delegation;
+mod exposure;
 mod folder_uploads;
 mod hand_over;
 pub(crate) mod leavers_past;

@@ -653,3 +653,25 @@ async fn a_namespace_names_real_subjects_and_its_denied_teams_cannot_be_left() {
     assert_eq!(node.status_as(&eve, "DELETE", &format!("/a/role/{team}"), Value::Null).await, 403);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_namespace_returns_only_with_its_policies() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    node.write("common-files/f", "text").await;
+    let file = uuid(&node, &token, "common-files/f").await;
+    let name = "usermeta-remark";
+    let row = json!({"Action": "OWNER", "Subject": "profile:admin", "Effect": "allow"});
+    let secret = json!({"Namespace": name, "Policies": [row]});
+    assert_eq!(define(&node, &token, secret.clone()).await.0, 200);
+    assert_eq!(update(&node, &token, "PUT", &[(&file, name, "\"dismiss\"")]).await.0, 200);
+    let removal = json!({"Namespaces": [{"Namespace": name}], "Operation": "DELETE"});
+    assert_eq!(node.rest(&token, "PUT", "/a/user-meta/namespace", &removal).await.status, 200);
+
+    let (status, refusal) = define(&node, &token, json!({"Namespace": name})).await;
+    assert_eq!(status, 403, "{refusal}");
+    assert!(refusal.to_string().contains("allow OWNER profile:admin"), "{refusal}");
+    assert_eq!(define(&node, &token, secret).await.0, 200);
+    assert_eq!(node.stat(&token, "common-files/f").await["MetaStore"][name], "\"dismiss\"");
+    node.stop().await;
+}

@@ -83,7 +83,7 @@ pub use files::current::CurrentKey;
 pub use files::entry_meta::EntryMetaKey;
 pub use files::lock::{LockBelowKey, LockByAccountKey, LockExpiryKey, LockKey};
 pub use files::meta_value::MetaValueKey;
-pub use files::namespace::NamespaceKey;
+pub use files::namespace::{NamespaceKey, RemovedNamespaceKey};
 pub use files::note_index::NoteIndexKey;
 pub use files::note_user::NoteUserKey;
 pub use files::office::OfficeKey;
@@ -225,6 +225,7 @@ pub enum KeyKind {
     JobByState = 85,
     Policy = 86,
     Namespace = 87,
+    RemovedNamespace = 153,
     UserGroup = 88,
     UserGroupByName = 89,
     UserByGroup = 90,

@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::page::text::chosen_encoding;
-use crate::service::people::import::{self, ImportedPerson, MissingGroups, sheet};
+use crate::service::people::import::{self, AcceptedChanges, ImportedPerson, sheet};
 use crate::service::people::malformed;
 
 /// A list of people, as CSV, XLSX, ODS or XLS.
@@ -26,6 +26,8 @@ pub(crate) struct CheckImportRequest {
     encoding: String,
     /// Checks the rows as if the `MissingGroups` of the answer had been created.
     accept_missing_groups: bool,
+    /// Lets rows give existing accounts other addresses, whose holders can reset the passwords.
+    accept_new_addresses: bool,
 }
 
 /// The rows of a file, as they were understood.
@@ -44,6 +46,22 @@ pub(crate) struct CheckedImport {
     /// The headings of the columns that are ignored.
     skipped_columns: Vec<String>,
     rows: Vec<CheckedImportRow>,
+    /// The present values of the accounts that the rows change.
+    existing: Vec<ImportedAccount>,
+}
+
+/// An account as it is before the import.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = skepImportedAccount)]
+pub(crate) struct ImportedAccount {
+    /// The line of its row.
+    line: usize,
+    name: String,
+    email: String,
+    group_path: String,
+    /// True if the row needs `AcceptNewAddresses`.
+    gets_address: bool,
 }
 
 /// One person. Without a problem, the row is a body for `PUT /a/user/{Login}`.
@@ -55,7 +73,7 @@ pub(crate) struct CheckedImportRow {
     /// The reason why the row cannot be imported, or an empty text.
     problem: String,
     login: String,
-    /// True if the account is new.
+    /// True if the account is new, or if the row has a problem.
     create_only: bool,
     group_path: String,
     /// The password from the file. It is empty for an account that exists.
@@ -86,9 +104,11 @@ pub(crate) async fn check_import(request: RestRequest) -> RestResult {
         encoding_name = encoding.name();
         encoding.decode(&bytes, TextExtent::Whole)
     };
-    let groups =
-        if sent.accept_missing_groups { MissingGroups::Accepted } else { MissingGroups::Refused };
-    let checked = import::check(&caller, &text, groups).map_err(|mut failure| {
+    let accepted = AcceptedChanges {
+        missing_groups: sent.accept_missing_groups,
+        new_addresses: sent.accept_new_addresses,
+    };
+    let checked = import::check(&caller, &text, accepted).map_err(|mut failure| {
         if !sheet_name.is_empty() {
             failure.detail = format!("only the sheet {sheet_name} was read: {}", failure.detail);
         }
@@ -100,11 +120,22 @@ pub(crate) async fn check_import(request: RestRequest) -> RestResult {
         missing_groups: checked.missing_groups.into_iter().collect(),
         header_line: checked.header_line,
         skipped_columns: checked.skipped_columns,
+        existing: checked.people.iter().filter_map(account_of).collect(),
         rows: checked.people.into_iter().map(row_of).collect(),
     }))
 }
 
-fn row_of(ImportedPerson { line, form, problem }: ImportedPerson) -> CheckedImportRow {
+fn account_of(person: &ImportedPerson) -> Option<ImportedAccount> {
+    person.existing.as_ref().map(|account| ImportedAccount {
+        line: person.line,
+        name: account.name.clone(),
+        email: account.email.clone(),
+        group_path: account.group_path.clone(),
+        gets_address: account.gets_address,
+    })
+}
+
+fn row_of(ImportedPerson { line, form, problem, .. }: ImportedPerson) -> CheckedImportRow {
     CheckedImportRow {
         line,
         problem: problem.map(|failure| failure.detail).unwrap_or_default(),

@@ -299,7 +299,7 @@ pub(crate) struct SentLink {
     /// True if only the addresses of the recipients open the link. If absent, it is kept.
     pub restrict_to_target_users: Option<bool>,
     /// True if `Preview` alone also sends office documents to the page's readers. If absent, it is
-    /// kept, and true for a new link.
+    /// kept, and false for a new link.
     pub shows_documents: Option<bool>,
 }
 

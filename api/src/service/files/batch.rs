@@ -12,7 +12,7 @@ use skep_metadata::wire::meta::v1::{
     QuotaLimit, SetMeta, StepReach, TreeBatch, UseVersion, batch_step, new_content, tree_command,
 };
 use skep_placement::chunk::FileHasher;
-use skep_placement::ids::{DatasourceId, VersionId};
+use skep_placement::ids::{DatasourceId, EntryId, VersionId};
 use skep_raft::handle::Proposed;
 
 use super::pinned_moves;
@@ -70,6 +70,8 @@ pub enum Step {
         overwrite: bool,
         /// The precondition on the source.
         condition: Option<Precondition>,
+        /// A folder that must be above the target.
+        target_folder: Option<EntryId>,
     },
     /// Deletes an entry.
     Delete {
@@ -341,12 +343,16 @@ impl Service {
                     ..PutFile::default()
                 })
             }
-            Step::Move { from, to, overwrite, condition } => {
+            Step::Move { from, to, overwrite, condition, target_folder } => {
                 batch_step::What::MoveEntry(MoveEntry {
                     from: Some(from.subject().entry()),
                     to: Some(to.subject().entry()),
                     overwrite: *overwrite,
                     condition: condition.clone(),
+                    target_condition: target_folder.map(|folder| Precondition {
+                        within: vec![id_bytes(folder.0)],
+                        ..Precondition::default()
+                    }),
                     recycle_root: bin_root(to.subject()).filter(|_| *overwrite),
                     recycle_note_json: note_of_place(to.subject()),
                     bin: id_bytes(self.draw_entry().0),

@@ -17,8 +17,8 @@ use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::paths::place::Place;
 
-/// Returns the steps with their overwriting moves pinned, or `None` if that would save nothing.
-/// The moves must not have pins of their own.
+/// Returns the steps with their overwriting moves pinned, or `None` if that would save nothing, or
+/// would replace a client's condition on a target.
 pub(super) async fn pin(
     service: &Service,
     place: &Place,
@@ -38,6 +38,9 @@ pub(super) async fn pin(
         if let Some(What::MoveEntry(moved)) = &mut step.what
             && moved.overwrite
         {
+            if moved.target_condition.is_some() {
+                return Ok(None);
+            }
             paths.extend([&moved.from, &moved.to].map(|path| path.clone().unwrap_or_default()));
             moves.push(moved);
         }

@@ -28,6 +28,9 @@ impl Service {
             TransferSources::Copy(proofs) => self.pin_sources(proofs, ids, context).await?,
             TransferSources::Move(proofs) => self.pin_sources(proofs, ids, context).await?,
         }
+        if !parameters.target_folder.is_empty() {
+            return Ok(());
+        }
         let place = target.subject();
         let folder = match place.path().parent() {
             _ if parameters.target_parent => place.clone(),

@@ -109,8 +109,9 @@ pub struct TransferParameters {
     /// True if `target` is the folder to put the items into.
     #[serde(default, rename = "targetParent")]
     pub target_parent: bool,
-    /// The id of the folder that gets the items, or an empty string. Only the server sets it.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    /// The id of the folder that gets the items, or an empty string. Clients send it as
+    /// `targetFolderId`, and the server looks it up if they do not.
+    #[serde(default, alias = "targetFolderId", skip_serializing_if = "String::is_empty")]
     pub target_folder: String,
     /// Replaces an existing target atomically.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

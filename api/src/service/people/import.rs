@@ -1,8 +1,11 @@
 //! Reads a list of people, and checks each row as if it were saved. It changes nothing.
+//!
+//! Invariant: unless the client accepts that, no row gives an existing account another address,
+//! whose holder could reset its password. Saving a row that has a problem changes no account.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_metadata::state::people::is_internal;
+use skep_metadata::state::people::{group_of, is_internal, label_of};
 use unicode_normalization::UnicodeNormalization;
 
 use super::attributes::{DISPLAY_NAME, EMAIL};
@@ -33,12 +36,23 @@ pub(crate) struct PeopleImport {
     pub(crate) missing_groups: BTreeSet<String>,
 }
 
-/// The treatment of a row whose group does not exist.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MissingGroups {
-    Refused,
-    /// The client will create them before it saves the rows.
-    Accepted,
+/// The consequences that are no problem for a row, because the client has accepted them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AcceptedChanges {
+    /// The client will create the missing groups before it saves the rows.
+    pub(crate) missing_groups: bool,
+    /// Existing accounts may get other addresses.
+    pub(crate) new_addresses: bool,
+}
+
+/// The present values of the account that a row names.
+#[derive(Debug)]
+pub(crate) struct ExistingAccount {
+    pub(crate) name: String,
+    pub(crate) email: String,
+    pub(crate) group_path: String,
+    /// True if the row replaces the address, or sets the first one.
+    pub(crate) gets_address: bool,
 }
 
 /// One row of a list.
@@ -46,6 +60,7 @@ pub(crate) enum MissingGroups {
 pub(crate) struct ImportedPerson {
     pub(crate) line: usize,
     pub(crate) form: UserForm,
+    pub(crate) existing: Option<ExistingAccount>,
     /// The reason why the row cannot be imported.
     pub(crate) problem: Option<Failure>,
 }
@@ -54,7 +69,7 @@ pub(crate) struct ImportedPerson {
 pub(crate) fn check(
     caller: &Caller,
     text: &str,
-    groups: MissingGroups,
+    accepted: AcceptedChanges,
 ) -> Result<PeopleImport, Failure> {
     let _is_admin = caller.administer()?;
     let viewer = Viewer::calling(caller)?;
@@ -73,20 +88,22 @@ pub(crate) fn check(
         }
         let twin = people.iter().find(|other| other.form.login == form.login);
         let twin = twin.map(|twin| format!("line {} has the same username", twin.line));
+        let mut existing = None;
         let problem = match ambiguity(&table, row, &form).or(twin) {
             Some(why) => Some(malformed(why)),
             None => groups_to_create(&viewer, &form, &mut spellings)
                 .and_then(|missing| {
-                    let is_promised = groups == MissingGroups::Accepted && !missing.is_empty();
+                    let is_promised = accepted.missing_groups && !missing.is_empty();
                     missing_groups.extend(missing);
                     let promised = form.group_path.take_if(|_| is_promised);
-                    let outcome = fit_to_account(&viewer, &mut form);
+                    let outcome = fit_to_account(&viewer, &mut form, accepted, &mut existing);
                     form.group_path = form.group_path.take().or(promised);
                     outcome
                 })
                 .err(),
         };
-        people.push(ImportedPerson { line: row.line, form, problem });
+        form.create_only |= problem.is_some();
+        people.push(ImportedPerson { line: row.line, form, existing, problem });
     }
     let (header_line, skipped_columns) = (table.header.line, table.skipped_columns());
     Ok(PeopleImport { header_line, skipped_columns, people, missing_groups })
@@ -216,14 +233,33 @@ fn is_misread(row: &CsvRow, form: &UserForm) -> bool {
     has_stray_mark || row.cells.as_slice().contains(is_lost)
 }
 
-/// Turns the form into a change if the account exists, and checks it.
-fn fit_to_account(viewer: &Viewer, form: &mut UserForm) -> Result<(), Failure> {
+/// Turns the form into a change if the account exists, notes that account, and checks the form.
+fn fit_to_account(
+    viewer: &Viewer,
+    form: &mut UserForm,
+    accepted: AcceptedChanges,
+    existing: &mut Option<ExistingAccount>,
+) -> Result<(), Failure> {
     if let Some(stored) = viewer.view.user_by_login(&form.login)? {
         // Anybody can create an external user under the login of a future colleague.
         if !is_internal(&stored) {
             return Err(malformed("this username belongs to an external contact"));
         }
         (form.create_only, form.password) = (false, None);
+        let address = form.attributes.get(EMAIL);
+        let gets_address = address.is_some_and(|it| !it.eq_ignore_ascii_case(&stored.email));
+        *existing = Some(ExistingAccount {
+            name: stored.display_name.clone(),
+            email: stored.email.clone(),
+            group_path: viewer.view.group_path(group_of(&stored))?,
+            gets_address,
+        });
+        if gets_address && !accepted.new_addresses {
+            return Err(malformed(format!(
+                "this is the account of {}, and whoever has the new address could open it",
+                label_of(&stored)
+            )));
+        }
     }
     users::check(viewer, form)
 }

@@ -35,7 +35,7 @@ pub(crate) struct LinkRequest {
     pub(crate) recipients: Option<Vec<String>>,
     /// If `None`, the setting is kept.
     pub(crate) only_recipients: Option<bool>,
-    /// If `None`, a new link shows documents, and another keeps its setting.
+    /// If `None`, the setting is kept. It is off for a new link.
     pub(crate) shows_documents: Option<bool>,
 }
 
@@ -113,8 +113,7 @@ pub(crate) async fn put(
     link.rights = request.rights;
     link.downloads_max = request.downloads_max.unwrap_or(link.downloads_max);
     link.template = request.template;
-    link.shows_documents =
-        request.shows_documents.unwrap_or_else(|| was.is_none() || link.shows_documents);
+    link.shows_documents = request.shows_documents.unwrap_or(link.shows_documents);
 
     let (rules, now) = (caller.view().sharing_rules()?, caller.facts().now_micros);
     let record = &mut share.record;

@@ -43,6 +43,8 @@ fn view_only(link: &TestShare, shows: Option<bool>) -> Value {
 async fn a_view_link_shows_documents_as_its_owner_chooses() {
     let office = Office::open().await.with_documents().await;
     let link = office.link(PLANS, json!({"Permissions": ["Preview"]})).await;
+    office.expect_reads(&link, 403).await;
+    office.call("PUT", "/a/share/link", view_only(&link, Some(true))).await;
     office.expect_reads(&link, 200).await;
     let first = office.stranger("GET", &link, "/view/scan.tiff?as=picture&page=1").await;
     assert_eq!(first.header("x-page-count"), "1");

@@ -111,3 +111,33 @@ async fn a_workbook_is_read_as_it_looks_and_names_its_missing_groups() {
     assert!(answer.contains("only the sheet Cover was read"), "{answer}");
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_account_gets_another_address_only_on_request() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let attributes = json!({"displayName": "Ben Roth", "email": "ben@example.org"});
+    node.person_with("ben", json!({"Attributes": attributes})).await;
+    // The first administrator has no address to replace.
+    for login in ["BEN", "admin"] {
+        let file = format!("login,name,email\n{login},Benita Fox,benita@example.org");
+        let row = check(&node, &token, file.as_bytes()).await["Rows"][0].take();
+        assert!(row["Problem"].to_string().contains("could open it"), "{row}");
+        let path = format!("/a/user/{}", login.to_lowercase());
+        assert_eq!(node.rest(&token, "PUT", &path, &row).await.status, 409, "a careless script");
+
+        let body = json!({"File": STANDARD.encode(file), "AcceptNewAddresses": true});
+        let answer = node.rest(&token, "POST", "/a/skep/people/check-import", &body).await.json();
+        assert_eq!(answer["Rows"][0]["Problem"], "", "{answer}");
+        assert_eq!(answer["Rows"][0]["CreateOnly"], false);
+        assert_eq!(answer["Existing"][0]["GetsAddress"], true);
+    }
+    let answer = check(&node, &token, b"login,name,email\nben,Ben Fox,Ben@example.org").await;
+    assert_eq!(answer["Rows"][0]["Problem"], "", "{answer}");
+    let was = json!([{
+        "Line": 2, "Name": "Ben Roth", "Email": "ben@example.org", "GroupPath": "/",
+        "GetsAddress": false,
+    }]);
+    assert_eq!(answer["Existing"], was);
+    node.stop().await;
+}

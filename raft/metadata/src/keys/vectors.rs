@@ -192,6 +192,7 @@ fn keys_of_the_system_are_frozen() {
         ),
         (hex(&PolicyKey { policy: RECORD }), format!("56{cd}")),
         (hex(&NamespaceKey { name: name() }), "576e".to_owned()),
+        (hex(&RemovedNamespaceKey { name: name() }), "996e".to_owned()),
         (hex(&PolicyGroupKey { uuid: name() }), "616e".to_owned()),
         (hex(&FactorsKey { user: RECORD }), format!("62{cd}")),
         (hex(&OidcKey {}), "63".to_owned()),

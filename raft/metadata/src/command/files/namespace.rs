@@ -1,13 +1,14 @@
 //! Metadata namespaces, which administrators define, and their lists of known tags.
 //!
-//! Invariant: built-in namespaces are compiled in and cannot be changed. Only their known tags are
-//! stored.
+//! Invariants: built-in namespaces are compiled in and cannot be changed. Only their known tags are
+//! stored. Creating a namespace gives the notes of a removed one no new readers.
 
 use std::collections::BTreeSet;
 
 use crate::command::access::rights_revision;
 use crate::command::compare_and_set;
-use crate::keys::{NamespaceKey, TrailingName};
+use crate::keys::{NamespaceKey, RemovedNamespaceKey, TrailingName};
+use crate::level::Level;
 use crate::state::machines::cluster;
 use crate::state::namespace::{built_in_of, name_fault};
 use crate::state::rejection::{Stop, invalid, refuse, required, text};
@@ -48,6 +49,9 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutNamespace) -> 
                 format!("the maximum of {defined} namespaces is reached; delete one first");
             return Err(refuse(RejectionCode::LimitReached, detail));
         }
+        if transaction.level() >= Level::FIVE {
+            reclaim_name(transaction, given)?;
+        }
     }
     let created = was.is_none();
     let tags = was.map_or_else(|| given.tags.clone(), |was| was.tags);
@@ -66,6 +70,28 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutNamespace) -> 
     Ok(Done { created, ..Done::default() })
 }
 
+/// Lets a new namespace have the name of a removed one only if it has the same policies.
+fn reclaim_name(transaction: &mut Transaction<'_>, given: &NamespaceRecord) -> Result<(), Stop> {
+    let key = RemovedNamespaceKey { name: TrailingName(given.name.clone()) };
+    let Some(removed) = transaction.get(&key)? else { return Ok(()) };
+    if removed.policies != given.policies {
+        let rows = removed.policies.iter().map(|row| {
+            let effect = if row.allow { "allow" } else { "deny" };
+            format!("{effect} {} {} {}", row.action, row.subject, row.conditions_json)
+        });
+        let rows: Vec<String> = rows.map(|row| row.trim_end().to_owned()).collect();
+        let detail = format!(
+            "{}: the values of a removed field have this name; choose another, or send that \
+             field's Policies: {}",
+            given.name,
+            rows.join(", ")
+        );
+        return Err(refuse(RejectionCode::Forbidden, detail));
+    }
+    transaction.delete(&key);
+    Ok(())
+}
+
 /// Deletes a namespace. Its notes remain on the entries, and become visible again if the namespace
 /// is recreated.
 pub(crate) fn delete(
@@ -77,10 +103,12 @@ pub(crate) fn delete(
     }
     text(&command.name, "name", limits::NAME_BYTES_MAX)?;
     let key = NamespaceKey { name: TrailingName(command.name.clone()) };
-    if transaction.get(&key)?.is_none() {
-        return Err(not_found(&command.name));
-    }
+    let Some(was) = transaction.get(&key)? else { return Err(not_found(&command.name)) };
     transaction.delete(&key);
+    if transaction.level() >= Level::FIVE {
+        let kept = NamespaceRecord { policies: was.policies, ..NamespaceRecord::default() };
+        transaction.put(&RemovedNamespaceKey { name: key.name }, &kept);
+    }
     rights_revision::raise(transaction);
     Ok(Done::default())
 }
