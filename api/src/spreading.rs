@@ -17,6 +17,7 @@ use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::Service;
+use crate::service::desktops::hashed_ids::HashedIds;
 use crate::service::jobs::HomeMove;
 use crate::service::lookup::datasource_named;
 use crate::service::paths::place::home_name;
@@ -37,6 +38,8 @@ pub(crate) struct SpreadRequest {
     again: bool,
     /// The logins of users whose homes stay where they are, because they cannot move now.
     skip: BTreeSet<String>,
+    /// Also moves the homes whose desktops could lose unsent edits.
+    force: bool,
 }
 
 /// The homes that would move.
@@ -49,6 +52,17 @@ pub(crate) struct SpreadPlan {
     total: usize,
     /// True if parts are still being added, after which the plan changes.
     awaits_parts: bool,
+    /// The first homes that would move only with `Force`, at most 5,000.
+    skipped: Vec<SkippedHome>,
+}
+
+/// A home that stays, because desktops know its files by ids that a move would change.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct SkippedHome {
+    login: String,
+    /// The logins of the first users with such desktops.
+    synced_by: Vec<String>,
 }
 
 /// The move of one home.
@@ -76,6 +90,8 @@ pub(crate) struct HomeMoveRequest {
     job: String,
     /// Closes the home during the whole copy, so that no change can make the move fail.
     close_first: bool,
+    /// Begins the move even if desktops could lose unsent edits.
+    force: bool,
 }
 
 /// The state of a move.
@@ -109,9 +125,16 @@ pub(crate) async fn plan(caller: &Caller, request: SpreadRequest) -> Result<Spre
     }
     let is_in_first = |part: &PlannedPart| part.record.id == whole.id && !part.movable.is_empty();
     let is_asked_for = only.is_some() && (request.again || parts.iter().any(is_in_first));
+    let hashed_ids = hashed_ids(caller, whole.whole(), request.force).await?;
     let mut moves = Vec::new();
+    let mut skipped = Vec::new();
     while let Some((from, to)) = next_move(&parts, is_asked_for) {
         let Some((user, login)) = parts[from].movable.pop() else { break };
+        let synced_by = hashed_ids.holders(user);
+        if !synced_by.is_empty() {
+            skipped.push(SkippedHome { login, synced_by });
+            continue;
+        }
         parts[from].homes -= 1;
         parts[to].homes += 1;
         let [source, target] = [from, to].map(|index| parts[index].record.name.clone());
@@ -120,11 +143,21 @@ pub(crate) async fn plan(caller: &Caller, request: SpreadRequest) -> Result<Spre
     }
     let total = moves.len();
     moves.truncate(LISTED_MAX);
+    skipped.truncate(LISTED_MAX);
     let service = caller.service();
     let measuring: Vec<_> =
         moves.into_iter().map(|(part, user, it)| measured(service, part, user, it)).collect();
     let moves = stream::iter(measuring).buffered(limits::DATASOURCE_LOOKUPS).try_collect().await?;
-    Ok(SpreadPlan { moves, total, awaits_parts: view.awaits_parts()? })
+    Ok(SpreadPlan { moves, total, awaits_parts: view.awaits_parts()?, skipped })
+}
+
+/// Returns the desktops that keep homes from moving. There are none if the moves are forced.
+async fn hashed_ids(
+    caller: &Caller,
+    whole: DatasourceId,
+    is_forced: bool,
+) -> Result<HashedIds, Failure> {
+    if is_forced { Ok(HashedIds::default()) } else { HashedIds::find(caller, whole).await }
 }
 
 pub(crate) async fn move_home(
@@ -180,6 +213,15 @@ async fn begin_move(
     check_spread(view, &to)?;
     let id = record_id(&user.id);
     let from = view.part_of_space(to.whole(), &home_name(id))?.0;
+    // A desktop may have synced since the plan was made.
+    let holders = hashed_ids(caller, to.whole(), request.force).await?.holders(id).join(", ");
+    if !holders.is_empty() && from != to.id && HomeMove::spreading_job(view, id)?.is_none() {
+        let why = format!(
+            "the desktops of {holders} could lose unsent edits; let them sync, and then send \
+             Force, or pass --force"
+        );
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
     let home = HomeMove {
         user: id.0,
         heir: id.0,

@@ -174,8 +174,13 @@ def switched_while_connected(desktop, skep):
     run(*skep("user", "sync-layout", desktop.user.login, "workspaces"))
     with_unsent_work(desktop, "personal-files/work")
     run(*skep("user", "sync-layout", desktop.user.login, "home"))
-    # Client 35 loses the new file, which is why the manual says to disconnect first.
-    desktop.keeps(b"edited")
+    desktop.keeps(b"edited", b"added")
+
+
+def switched_with_a_password(desktop, skep):
+    desktop.user.password = "correct horse battery"
+    ADMIN.call("PUT", f"/a/user/{desktop.user.login}", {"Password": desktop.user.password})
+    switched_while_connected(desktop, skep)
 
 
 def workspace_with_a_taken_name(desktop, skep):
@@ -338,6 +343,7 @@ def unsent_work(program, binary, config):
         *(new_at_the_top, read_only_cell, frozen, closed_workspace, closed_folder, ended_cell),
         *(moved_on_the_server, moved_out_of_a_cell, own_cell, living_relatives),
         *(new_beside_the_workspaces, switched_while_connected, workspace_with_a_taken_name),
+        switched_with_a_password,
     ]:
         desktop = Desktop(case.__name__, program, new_user(), NODES[0])
         desktop.user.put("common-files/unchanged.txt", b"unchanged")

@@ -13,6 +13,7 @@ pub(crate) mod refused_item;
 pub(crate) mod syntax;
 
 use bytes::Bytes;
+use skep_metadata::level::Level;
 use skep_metadata::state::rights::Resource;
 use skep_metadata::wire::meta::v1::{
     AuditPage, AuditQuery, AuditRecord, AuditSearch, AuditSettings, IdentityCommand, Origin, Query,
@@ -98,7 +99,9 @@ impl Service {
         (after_index, after_sub): LinePosition,
         context: &RequestContext,
     ) -> Result<(AuditPage, u64), Failure> {
-        let (search, limit) = (Some(search.clone()), limits::AUDIT_LINES_PER_QUERY);
+        let follows_lineage = self.metadata().level() >= Level::FIVE;
+        let search = Some(AuditSearch { follows_lineage, ..search.clone() });
+        let limit = limits::AUDIT_LINES_PER_QUERY;
         let what = Some(query::What::Audit(AuditQuery { search, after_index, after_sub, limit }));
         let question = Query { what, ..Query::default() };
         let answer = self.metadata().query(group, question, context.continued().deadline()).await?;

@@ -6,6 +6,7 @@
 //! Invariant: a stub discloses its name and its id, and nothing that it contains.
 
 pub(crate) mod closed_folders;
+pub(crate) mod hashed_ids;
 pub(crate) mod workspaces;
 
 use skep_metadata::state::rights::{self, Action, Decision, Resource};

@@ -17,6 +17,7 @@ use skep_metadata::wire::meta::v1::{DesktopWorkspace, SyncLayout, WorkspaceRecor
 
 use self::layout::{Extent, Planner};
 use self::names::{Holder, TopNames};
+use super::desktops::workspaces::record_use;
 use super::desktops::{closed, is_desktop};
 use super::paths::user_path::UserPath;
 use crate::app::Caller;
@@ -55,7 +56,11 @@ impl SyncFolder {
                 used.push(path.first.clone());
             }
         }
-        Self::settled(caller, extent, &used).await
+        let folder = Self::settled(caller, extent, &used).await?;
+        if let Some(slug) = used.first().filter(|_| !folder.has_home() && is_desktop(caller)) {
+            Box::pin(record_use(caller, slug)).await?;
+        }
+        Ok(folder)
     }
 
     async fn settled(caller: &Caller, extent: Extent, used: &[String]) -> Result<Self, Failure> {

@@ -62,8 +62,8 @@ pub(crate) struct UndoChange {
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct UndoConflict {
     path: String,
-    /// ChangedLater, NameTaken, FolderGone, MovedBetweenWorkspaces, HoldsOthersWork, ContentGone,
-    /// TooLarge or Refused.
+    /// ChangedLater, NameTaken, FolderGone, MovedBetweenWorkspaces, HomeMoved, HoldsOthersWork,
+    /// ContentGone, TooLarge or Refused.
     reason: String,
     message: String,
 }
@@ -208,6 +208,11 @@ impl UndoTally {
                 let why = "it went to another workspace, from which you can move it back, or its \
                            whole home was moved";
                 ("MovedBetweenWorkspaces", why)
+            }
+            UndoObstacle::HomeMoved => {
+                let why = "its home has moved, so changes from before that cannot be undone; the \
+                           operator can get the earlier files with `skep restore`";
+                ("HomeMoved", why)
             }
             UndoObstacle::HoldsOthersWork => ("HoldsOthersWork", "it may hold the work of others"),
             UndoObstacle::ContentGone => ("ContentGone", "its content is no longer kept"),

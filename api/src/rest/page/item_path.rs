@@ -8,7 +8,7 @@ use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
-use crate::service::paths::by_id::place_of_text;
+use crate::service::paths::by_id::place_of_lineage;
 use crate::service::paths::by_id::preference::Preference;
 use crate::service::paths::place::Place;
 use crate::service::sync_folder::file_id::FileId;
@@ -33,7 +33,7 @@ pub(crate) async fn item_path(Path(uuid): Path<String>, request: RestRequest) ->
     let place = match uuid.parse::<FileId>().ok().filter(|_| uuid::Uuid::parse_str(&uuid).is_err())
     {
         Some(number) => number.find(&caller, Preference::Writable).await?,
-        None => place_of_text(&caller, &uuid).await?,
+        None => place_of_lineage(&caller, &uuid).await?,
     };
     let datasource_path = datasource_path(&caller, &place).await?;
     Ok(answer(ItemPath { path: place.path().to_string(), datasource_path }))

@@ -19,7 +19,8 @@ use skep_placement::ids::{DatasourceId, EntryId};
 
 use super::{better_decision, is_desktop};
 use crate::app::Caller;
-use crate::auth::rights::{ChangeAccount, ReadTree, if_allowed};
+use crate::auth::authenticator::SignedIn;
+use crate::auth::rights::{Account, Authorized, ChangeAccount, ReadTree, if_allowed};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::files::tree::StatRequest;
@@ -66,13 +67,33 @@ pub(crate) async fn show(
     }
     shown.truncate(DESKTOP_WORKSPACES_MAX);
     mark_overlaps(caller.view(), &mut shown)?;
-    if shown != was.workspaces {
-        // Syncing must go on while a disk is full. The next listing tries again.
-        if let Err(failure) = store(caller, shown, was.changed_at).await {
-            tracing::debug!(%failure, "the workspaces of a desktop were not recorded");
-        }
+    if shown != was.workspaces
+        && let Ok(proof) = caller.own()
+    {
+        store(caller, &proof, shown, was.changed_at).await;
     }
     Ok(list)
+}
+
+/// Records a workspace with [hashed ids](super::hashed_ids) for a desktop that syncs only this one,
+/// or a folder in it, and so never lists the top.
+pub(crate) async fn record_use(caller: &Caller, slug: &str) -> Result<(), Failure> {
+    let mut row = caller.view().desktop_workspaces(caller.user())?;
+    let Some(used) = caller.view().shared_workspace_by_slug(slug)? else { return Ok(()) };
+    let is_new = !caller.identity().link
+        && row.workspaces.len() < DESKTOP_WORKSPACES_MAX
+        && row.workspaces.iter().all(|known| known.id != used.id)
+        && !shares_ids(caller, &used)?;
+    if is_new && caller.may::<ReadTree>(&caller.place(UserPath::default().child(slug)?)?) {
+        let id = used.id.clone();
+        row.workspaces.push(DesktopWorkspace { id, slug: slug.to_owned(), ..Default::default() });
+        // The record is the server's own, so a token's scopes do not apply to it.
+        let user = caller.view().user(caller.user())?.unwrap_or_default();
+        let owner = Arc::new(SignedIn::operator_for(&user)?);
+        let proof = Authorized::decide(caller.view(), owner, Account(caller.user()))?;
+        store(caller, &proof, row.workspaces, row.changed_at).await;
+    }
+    Ok(())
 }
 
 /// Returns true if a desktop's list has a stub under the first name of a path.
@@ -157,15 +178,19 @@ pub(crate) fn mark_overlaps(
     Ok(())
 }
 
+/// Ignores a failure, because syncing must go on while a disk is full. A later request tries again.
 async fn store(
     caller: &Caller,
+    proof: &Authorized<ChangeAccount, Account>,
     workspaces: Vec<DesktopWorkspace>,
     changed_at_was: u64,
-) -> Result<(), Failure> {
+) {
     let put = PutDesktopWorkspaces { user: id_bytes(caller.user().0), workspaces, changed_at_was };
     let what = identity_command::What::PutDesktopWorkspaces(put);
     let context = caller.context().continued().repeatable(None);
-    caller.service().propose_identity(&caller.own::<ChangeAccount>()?, what, &context).await
+    if let Err(failure) = caller.service().propose_identity(proof, what, &context).await {
+        tracing::debug!(%failure, "the workspaces of a desktop were not recorded");
+    }
 }
 
 fn is_cell(workspace: &WorkspaceRecord) -> bool {

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use skep_metadata::system_view::SystemView;
-use skep_placement::ids::RecordId;
+use skep_placement::ids::{DatasourceId, RecordId};
 
 use super::{JobKind, RestoreParameters, TransferParameters, job_id};
 use crate::auth::rights::{Administer, Authorized, Cluster, ReadContent, WriteTree};
@@ -22,6 +22,9 @@ use crate::service::paths::user_path::UserPath;
 pub(crate) struct HomeCopy {
     from: [u8; 16],
     to: [u8; 16],
+    /// The part that held the source at its instant, or `None` for the one that holds it now.
+    #[serde(default)]
+    part: Option<u64>,
 }
 
 impl HomeCopy {
@@ -30,7 +33,9 @@ impl HomeCopy {
         view: &SystemView,
         path: UserPath,
     ) -> Result<Authorized<ReadContent, Place>, Failure> {
-        Authorized::for_hand_over(view, Place::of_user(view, RecordId(self.from), path)?)
+        let place = Place::of_user(view, RecordId(self.from), path)?;
+        let part = self.part.map_or(place.datasource(), DatasourceId);
+        Authorized::for_hand_over(view, place.in_former_part(part))
     }
 
     pub(super) fn target(
@@ -77,7 +82,11 @@ pub(in crate::service) async fn queue_copy(
     let parameters = TransferParameters {
         nodes: vec![node.to_string()],
         target: target.path().to_string(),
-        home_copy: Some(HomeCopy { from: source.home_user().0, to: target.home_user().0 }),
+        home_copy: Some(HomeCopy {
+            from: source.home_user().0,
+            to: target.home_user().0,
+            part: Some(source.datasource().0),
+        }),
         ..TransferParameters::default()
     };
     let json = parameters.to_json();

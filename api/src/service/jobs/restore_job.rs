@@ -37,6 +37,7 @@ async fn prepare(running: &ClaimedJob) -> Result<PreparedRestore, Failure> {
     if let Some(user) = home_of {
         let former = Place::of_user(&view, RecordId(user), node.parse()?)?;
         let finder = HomeFinder { service: running.service(), view: &view, point };
+        let former = finder.in_part_then(former).await?;
         let moved = || Failure::new(ErrorCode::Conflict, "the home has moved; restore it again");
         return finder.prepare(&former).await?.ok_or_else(moved);
     }

@@ -11,8 +11,10 @@ use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
 use skep_admission::out_of_line;
+use skep_metadata::state::lineage;
 use skep_placement::ids::{DatasourceId, EntryId};
 
+use self::by_prefix::place_of_prefix;
 use self::preference::{Preference, Rank};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
@@ -82,6 +84,17 @@ async fn search_workspaces(
 /// As [`place_of_uuid`], and [`ErrorCode::BadRequest`] for a malformed UUID.
 pub(crate) async fn place_of_text(caller: &Caller, uuid: &str) -> Result<Place, Failure> {
     preferred_place(caller, uuid, Preference::Writable).await
+}
+
+/// Like [`place_of_text`], but follows an entry to its new id in another part or datasource.
+pub(crate) async fn place_of_lineage(caller: &Caller, uuid: &str) -> Result<Place, Failure> {
+    let missing = match place_of_text(caller, uuid).await {
+        Err(failure) if failure.code == ErrorCode::NotFound => failure,
+        found => return found,
+    };
+    let id = uuid::Uuid::parse_str(uuid).unwrap_or_default().into_bytes();
+    let caller = &caller.continued();
+    Box::pin(place_of_prefix(caller, lineage::of(&id), Preference::Writable)).await?.ok_or(missing)
 }
 
 /// Like [`place_of_text`], with any preference.

@@ -93,12 +93,18 @@ pub(crate) async fn switch(caller: &Caller, login: &str, top: SyncTop) -> Result
     caller.service().propose_identity(&proof, what, caller.context()).await
 }
 
-/// Refuses a desktop that signed in under another layout. A password has no date, and passes.
+/// Refuses a desktop that signed in under another layout. A password has no date, so it may be
+/// such a desktop's.
 pub(super) fn check_sign_in(caller: &Caller, layout: &SyncLayout) -> Result<(), Failure> {
     if layout.sign_ins_from == 0 {
         return Ok(());
     }
-    let Some(token) = caller.who().token(caller.view())? else { return Ok(()) };
+    let Some(token) = caller.who().token(caller.view())? else {
+        let why = "the layout of your sync folder has changed, so sync clients can no longer use \
+                   your password; remove the account from this client, and add it again with an \
+                   empty folder and a sign-in in the browser or a new token";
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    };
     // A session keeps exchanging its tokens, and its start is not a stamp.
     let is_older = if token.kind() == TokenKind::Personal || token.signed_in_at == 0 {
         token.created_at < layout.switched_at

@@ -1,5 +1,7 @@
 //! Existing homes move to other parts.
 
+mod afterwards;
+
 use futures_util::future::join3;
 use serde_json::{Value, json};
 use skep_metadata::wire::meta::v1::{

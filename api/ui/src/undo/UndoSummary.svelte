@@ -17,6 +17,7 @@
     NameTaken: t`Another item now has its name.`,
     FolderGone: t`Its folder can’t come back.`,
     MovedBetweenWorkspaces: t`It went to another workspace. Move it back yourself.`,
+    HomeMoved: t`It has moved to other servers, so earlier changes can’t be undone. Ask your administrator to restore it.`,
     HoldsOthersWork: t`It may hold other people’s work.`,
     ContentGone: t`Its content is no longer kept.`,
     TooLarge: t`It is too large to check.`,

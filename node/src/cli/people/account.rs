@@ -116,7 +116,7 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
             let call = format!("PUT /a/skep/user/{name}/sync-layout");
             let done = format!(
                 "set the sync layout of user {}\nafter a change, add the account to each desktop \
-                 again with an empty folder; nextcloudcmd needs a new token",
+                 again with an empty folder; nextcloudcmd needs a new token instead of a password",
                 user.login
             );
             return target.change(&call, &json!({"Top": top}), &done);

@@ -1,6 +1,6 @@
 //! `skep datasource spread-homes`: moves existing homes to the other parts of their datasource.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use clap::Args;
@@ -23,17 +23,19 @@ Examples:
 
 const WHAT_ENDS: &str = "\
 a moved home keeps its versions, recycle bins, shares, comments and denials. Its time travel, undo,
-activities and feed begin again, so what was deleted permanently can no longer be restored, and
+activities and feed begin again, so only `skep restore` can copy back an earlier state, and
 webhooks send `resync`. Its entries get new ids, so tokens that are scoped to one must be made
 again. Unfinished uploads start over, and idempotency keys are forgotten. A home stays if it has a
 lock or a workspace's folder, or if something restricted has left its path there within the hour.
 A dry run does not look for these";
 
+const WHY_SKIPPED: &str = "\
+these desktops have the sync layout `workspaces`, in which a move can destroy unsent edits. Change
+it with `skep user sync-layout LOGIN home`, or let them finish syncing and pass --force";
+
 const OLD_COPIES: &str = "\
 the old copy of a moved home takes room and datasource quota, with all its versions, for as long as
 permanently deleted files are kept. `skep purge` frees it, and those files too";
-
-const NOTHING_TO_MOVE: &str = "no home needs to move";
 
 const COLUMNS: [Column; 5] = [
     ("user", "/Login", text),
@@ -64,6 +66,9 @@ pub(in crate::cli) struct SpreadHomesArguments {
     /// Closes each home during its whole copy, for one that changes too often to be moved.
     #[arg(long)]
     close_first: bool,
+    /// Also moves the homes whose desktops could lose unsent edits.
+    #[arg(long)]
+    force: bool,
     /// Lists the moves and what they end, and changes nothing.
     #[arg(long)]
     dry_run: bool,
@@ -79,6 +84,10 @@ pub(in crate::cli) fn run(arguments: &SpreadHomesArguments) -> Result<(), CliErr
     }
     let mut moved = Vec::new();
     let mut failed = Vec::new();
+    let mut skipped = BTreeMap::from_iter(skipped_in(&plan));
+    if !items(&plan["Moves"]).is_empty() {
+        output::note(WHAT_ENDS);
+    }
     while !items(&plan["Moves"]).is_empty() {
         let total = tried.len() as u64 + plan["Total"].as_u64().unwrap_or(0);
         for planned in items(&plan["Moves"]) {
@@ -100,16 +109,20 @@ pub(in crate::cli) fn run(arguments: &SpreadHomesArguments) -> Result<(), CliErr
             break;
         }
         plan = settled_plan(arguments, &tried)?;
+        skipped.extend(skipped_in(&plan));
     }
+    let skipped: Vec<Value> = skipped.into_values().collect();
     let sentence = match tried.len() {
-        0 => NOTHING_TO_MOVE.to_owned(),
+        0 => nothing_moves(&skipped).to_owned(),
         homes => format!("moved {} of {homes} homes", moved.len()),
     };
-    target.report(&json!({"Moved": moved, "Failed": failed}), &sentence);
+    target.report(&json!({"Moved": moved, "Failed": failed, "Skipped": skipped}), &sentence);
+    print_skipped(&skipped);
     if !moved.is_empty() {
         output::note(OLD_COPIES);
     }
-    if failed.is_empty() {
+    // Without --user, other homes move instead of the skipped ones.
+    if failed.is_empty() && (skipped.is_empty() || arguments.user.is_none()) {
         return Ok(());
     }
     Err(CliError::failed("some homes have stayed where they were, for the reasons above"))
@@ -126,6 +139,7 @@ fn settled_plan(
         "Again": arguments.again,
         "Skip": skip,
     });
+    let request = with_force(request, arguments);
     for waited in 0..PARTS_WAIT_SECONDS {
         let target = arguments.target.waiting(PLAN_PATIENCE);
         let plan = target.call("POST /a/skep/spread/plan", &request)?;
@@ -146,11 +160,40 @@ fn print_plan(target: &RestTarget, plan: &Value) {
         return;
     }
     let moves = items(&plan["Moves"]);
-    table::print(moves, &COLUMNS, NOTHING_TO_MOVE);
+    let skipped = items(&plan["Skipped"]);
+    table::print(moves, &COLUMNS, nothing_moves(skipped));
+    print_skipped(skipped);
     if !moves.is_empty() {
         output::line(format!("homes that would move: {}", plan["Total"]));
         output::note(WHAT_ENDS);
         output::note(OLD_COPIES);
+    }
+}
+
+/// Sends the field only if it is set, because a node of the previous release refuses it.
+fn with_force(mut request: Value, arguments: &SpreadHomesArguments) -> Value {
+    if arguments.force {
+        request["Force"] = true.into();
+    }
+    request
+}
+
+fn skipped_in(plan: &Value) -> impl Iterator<Item = (String, Value)> {
+    items(&plan["Skipped"]).iter().map(|home| (text(&home["Login"]), home.clone()))
+}
+
+fn nothing_moves(skipped: &[Value]) -> &'static str {
+    if skipped.is_empty() { "no home needs to move" } else { "no home can move without --force" }
+}
+
+fn print_skipped(skipped: &[Value]) {
+    for home in skipped {
+        let holders: Vec<String> = items(&home["SyncedBy"]).iter().map(text).collect();
+        let login = text(&home["Login"]);
+        output::note(&format!("skipped {login}: synced by the desktops of {}", holders.join(", ")));
+    }
+    if !skipped.is_empty() {
+        output::note(WHY_SKIPPED);
     }
 }
 
@@ -162,7 +205,8 @@ fn move_home(
     let target = &arguments.target;
     let bar = output::permille_bar();
     bar.set_message(title.to_owned());
-    let mut request = json!({"Login": planned["Login"], "To": planned["To"], "Job": ""});
+    let request = json!({"Login": planned["Login"], "To": planned["To"], "Job": ""});
+    let mut request = with_force(request, arguments);
     request["CloseFirst"] = arguments.close_first.into();
     let result = loop {
         match target.call("POST /a/skep/spread/move", &request) {

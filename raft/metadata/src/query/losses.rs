@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
-use crate::keys::{ByIdKey, ChangeKey, Descending, SumsKey, VersionKey};
+use crate::keys::{ByIdKey, ChangeKey, CurrentKey, Descending, SumsKey, VersionKey};
+use crate::level::Level;
 use crate::state::{limits, read};
-use crate::store::{ReadState, StateError};
+use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{
     ByIdRecord, ChangeKind, ChangeRecord, CredentialKind, EntryKind, EntryPlace, FeedPosition,
     Loss, PeopleAnswer,
@@ -59,21 +60,68 @@ impl LossReader<'_> {
         let entry: EntryId = read::stored_id(&change.entry, "an entry id")?;
         let record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
         let files = self.files_lost(entry, change)?;
-        Ok((files > 0 && !record.is_bin()).then(|| Loss {
+        if files == 0 || record.is_bin() {
+            return Ok(None);
+        }
+        // The cluster has created the entries of a moved home, but their versions have authors.
+        let creator = if record.created_by.is_empty() && Level::of(self.state)? >= Level::FIVE {
+            self.author_of_lost(entry, &record, change)?
+        } else {
+            record.created_by
+        };
+        Ok(Some(Loss {
             actor: actor.user.clone(),
             credential: change.credential,
             stamp: change.stamp,
             entry: change.entry.clone(),
             chain: place.chain.clone(),
             files,
-            is_foreign: !record.created_by.is_empty() && record.created_by != actor.user,
+            is_foreign: !creator.is_empty() && creator != actor.user,
         }))
+    }
+
+    /// Returns the author of the replaced or deleted version. One file stands for a folder.
+    fn author_of_lost(
+        &self,
+        entry: EntryId,
+        record: &ByIdRecord,
+        change: &ChangeRecord,
+    ) -> Result<Bytes, StateError> {
+        let lost = if change.entry_kind() == EntryKind::Folder {
+            self.first_file(entry)?
+        } else if change.kind() == ChangeKind::NewVersion {
+            Some(VersionKey { entry, number: Descending(change.version_number.saturating_sub(1)) })
+        } else {
+            Some(VersionKey { entry, number: Descending(record.last_version) })
+        };
+        let version = lost.map(|key| read::get(self.state, &key)).transpose()?.flatten();
+        Ok(version.and_then(|version| version.author).unwrap_or_default().user)
+    }
+
+    /// Returns the current version of the first file below a folder, within one page of rows.
+    fn first_file(&self, folder: EntryId) -> Result<Option<VersionKey>, StateError> {
+        let members =
+            |folder: EntryId| read::rows::<CurrentKey>(self.state, &[&folder], Direction::Forward);
+        let mut rows = members(folder);
+        for _ in 0..limits::PAGE_MAX {
+            let Some((_, member)) = rows.next().transpose()? else { break };
+            let entry: EntryId = read::stored_id(&member.entry, "an entry id")?;
+            if member.kind() != EntryKind::Folder {
+                return Ok(Some(VersionKey { entry, number: Descending(member.version_number) }));
+            } else if self.files_below(entry)? > 0 {
+                rows = members(entry);
+            }
+        }
+        Ok(None)
+    }
+
+    fn files_below(&self, folder: EntryId) -> Result<u64, StateError> {
+        Ok(read::get(self.state, &SumsKey { folder })?.map_or(0, |sums| sums.files))
     }
 
     fn files_lost(&self, entry: EntryId, change: &ChangeRecord) -> Result<u64, StateError> {
         if change.entry_kind() == EntryKind::Folder {
-            let sums = read::get(self.state, &SumsKey { folder: entry })?;
-            return Ok(sums.map_or(0, |sums| sums.files));
+            return self.files_below(entry);
         }
         if change.kind() != ChangeKind::NewVersion {
             return Ok(1);

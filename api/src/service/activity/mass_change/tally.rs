@@ -43,6 +43,9 @@ impl LossTally {
         if loss.stamp >= window.quiet_until && !window.is_due() {
             let Loss { stamp, files, is_foreign, .. } = *loss;
             window.slide_to(stamp);
+            // In a moved home, the second loss of a file replaces the actor's own version.
+            let was_foreign = window.entries.get(&entry).is_some_and(|known| known.is_foreign);
+            let is_foreign = is_foreign || was_foreign;
             window.entries.insert(entry, CountedLoss { datasource, stamp, files, is_foreign });
         }
     }
@@ -99,12 +102,22 @@ mod tests {
     use skep_placement::ids::DatasourceId;
 
     use super::LossTally;
-    use crate::limits::{LOSS_WINDOW_MICROS, LOST_FILES};
+    use crate::limits::{LOSS_WINDOW_MICROS, LOST_FILES, LOST_FOREIGN_FILES};
 
     const GROUP: DatasourceId = DatasourceId(1);
 
     fn half(entry: u8, stamp: u64) -> Loss {
         Loss { entry: vec![entry; 16].into(), stamp, files: LOST_FILES / 2, ..Loss::default() }
+    }
+
+    #[test]
+    fn a_file_stays_foreign_when_it_is_lost_again() {
+        let mut tally = LossTally::default();
+        let files = LOST_FOREIGN_FILES / 2;
+        for (entry, is_foreign) in [(1, true), (1, false), (2, true)] {
+            tally.add(GROUP, &Loss { files, is_foreign, ..half(entry, 0) });
+        }
+        assert_eq!(tally.due().len(), 1);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Follows a home folder by its id, between a past instant and the present.
 //!
 //! A hand-over records nothing for this. The folder that had a user's id as its name at the instant
-//! was that user's home, whichever release has moved it since.
+//! was that user's home, in whichever part it was, and whichever release has moved it since.
 //!
 //! Invariant: only the operator's restores use this. It ignores all rights, and would show an heir
 //! a private past.
@@ -10,7 +10,7 @@ use bytes::Bytes;
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Entry, EntryPath, LocateQuery, StatQuery, answer, query};
-use skep_placement::ids::RecordId;
+use skep_placement::ids::{DatasourceId, RecordId};
 
 use super::consent::needs_consent;
 use super::plan::nothing_to_restore;
@@ -65,14 +65,31 @@ impl HomeFinder<'_> {
             let Some((user, home)) = found else { continue };
             let below = place.below().get(depth..).unwrap_or_default();
             let place = Place::of_user(self.view, *user, place.root_path().descendant(below)?)?;
+            let place = self.in_part_then(place).await?;
             return Ok(Some(FormerPlace { place, is_copied: home.entry != *id }));
         }
         Ok(None)
     }
 
-    /// Returns true if the home of `place` at the instant is no longer that user's home.
-    pub(super) async fn has_left(self, place: &Place) -> Result<bool, Failure> {
-        let then = id_in(self.stat(place, place.root(), self.point.at).await?);
+    /// Returns a place of a home in the part that held this home at the instant, if any did.
+    ///
+    /// Public: only the operator's restore and its job call it.
+    pub(in crate::service) async fn in_part_then(self, place: Place) -> Result<Place, Failure> {
+        let mut parts = self.view.parts_of(place.datasource())?;
+        // Both parts have the home for a moment of its move. The present one counts then.
+        parts.sort_by_key(|part| part.id != place.datasource().0);
+        for part in parts {
+            let former = place.clone().in_former_part(DatasourceId(part.id));
+            if id_in(self.stat(&former, former.root(), self.point.at).await?).is_some() {
+                return Ok(former);
+            }
+        }
+        Ok(place)
+    }
+
+    /// Returns true if the home of `former` at the instant is no longer that user's home.
+    pub(super) async fn has_left(self, former: &Place, place: &Place) -> Result<bool, Failure> {
+        let then = id_in(self.stat(former, former.root(), self.point.at).await?);
         Ok(then.is_some() && then != id_in(self.stat(place, place.root(), 0).await?))
     }
 

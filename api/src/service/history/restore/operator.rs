@@ -1,5 +1,6 @@
 //! The restore of `skep restore`. Unlike a user's, it also reaches the home of somebody who is
-//! disabled or deleted, follows a home to its heir, and brings back a deleted bucket.
+//! disabled or deleted, follows a home to its heir or out of its former part, and brings back a
+//! deleted bucket.
 
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{DatasourceId, RecordId};
@@ -119,11 +120,15 @@ impl RestoreCall<'_> {
         if is_personal && let Some(former) = self.finder().inherited(&named).await? {
             return Box::pin(self.follow(&named, former)).await;
         }
-        let has_left = is_personal && self.finder().has_left(&named).await?;
+        let mut place = named.clone();
+        if is_personal {
+            place = self.finder().in_part_then(place).await?;
+        }
+        let has_left = is_personal && self.finder().has_left(&place, &named).await?;
         if let Some(own) = own.filter(|_| !has_left) {
             return Box::pin(self.at_path(own)).await;
         }
-        Box::pin(self.follow(&named, FormerPlace { place: named.clone(), is_copied: false })).await
+        Box::pin(self.follow(&named, FormerPlace { place, is_copied: false })).await
     }
 
     fn check_thawed(&self, datasource: DatasourceId) -> Result<(), Failure> {

@@ -198,7 +198,7 @@ pub(super) fn nothing_to_restore(place: &Place, at: u64, found: Option<answer::W
         Some(answer::What::Absence(absence)) if absence.horizon == 0 => format!(
             "nothing was there at {}, so there is nothing to restore; the current entry was kept{}",
             instant::show(at),
-            place.home().map_or("", |_| ". If the home was moved since, its past begins there")
+            place.home().map_or("", |_| ". If the home was moved since, ask the operator for it")
         ),
         other => return absent_or_fault(place, other),
     };

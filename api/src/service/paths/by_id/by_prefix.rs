@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use skep_metadata::wire::meta::v1::{LocateAnswer, answer, query};
+use skep_metadata::wire::meta::v1::{Entry, LocateAnswer, answer, query};
 use skep_placement::ids::{DatasourceId, EntryId};
 
 use super::{Preference, VisibleRoot, best, roots};
@@ -14,6 +14,9 @@ use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::paths::place::Place;
+
+/// The length of the prefixes that a datasource looks up.
+const ASKED_BYTES: usize = 6;
 
 /// The readable entries that have the prefix.
 #[derive(Default)]
@@ -39,17 +42,20 @@ pub(crate) async fn place_of_prefix(
         by_datasource.entry(root.place.datasource()).or_default().push(root);
     }
     let datasources = Vec::from_iter(by_datasource);
+    let asked = Bytes::copy_from_slice(prefix.get(..ASKED_BYTES).unwrap_or(prefix));
     let mut matches = Matches::default();
     let mut silent = None;
     for some in datasources.chunks(limits::DATASOURCE_LOOKUPS) {
         let mut questions = Vec::new();
         for (datasource, _) in some {
-            let question = query::What::LocateByPrefix(Bytes::copy_from_slice(prefix));
+            let question = query::What::LocateByPrefix(asked.clone());
             questions.push(caller.service().query_as_cluster(*datasource, question));
         }
         for (answered, (_, roots)) in join_all(questions).await.into_iter().zip(some) {
             match answered.map(|it| it.what) {
-                Ok(Some(answer::What::LocateMany(all))) => {
+                Ok(Some(answer::What::LocateMany(mut all))) => {
+                    let has_prefix = |entry: &Entry| entry.entry.starts_with(prefix);
+                    all.found.retain(|it| it.entry.as_ref().is_some_and(has_prefix));
                     matches.add(&caller.continued(), roots, all.found, preference).await?;
                 }
                 Ok(_) => {}

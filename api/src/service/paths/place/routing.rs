@@ -63,6 +63,11 @@ impl Place {
         Ok(self)
     }
 
+    /// Puts a home's place into a part that has held the home, for reading its past there.
+    pub(crate) fn in_former_part(self, part: DatasourceId) -> Self {
+        Self { route: PartRoute::Home(part), ..self }
+    }
+
     /// Returns true if the place lies in a home that is closed for a move, or has left its part.
     pub(crate) fn is_moving(&self, view: &SystemView) -> Result<bool, Failure> {
         if self.is_top_level() {

@@ -289,6 +289,22 @@ async fn a_change_of_layout_stops_the_desktops_that_signed_in_before() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_of_layout_stops_the_desktops_that_send_a_password() {
+    let node = Node::start().await;
+    node.person_with("ana", json!({"Password": "correct horse battery"})).await;
+    let status = async |agent: &str| {
+        let basic = "Basic YW5hOmNvcnJlY3QgaG9yc2UgYmF0dGVyeQ==";
+        let headers = [("authorization", basic), ("user-agent", agent), ("depth", "1")];
+        node.visit("PROPFIND", TOP, &headers, "").await.status
+    };
+    assert_eq!(status("mirall/3.16.7").await, 207);
+    set_top(&node, "ana", "workspaces").await;
+    assert_eq!(status("mirall/3.16.7").await, 403);
+    assert_eq!(status("rclone/v1.60").await, 207);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_account_from_an_earlier_level_keeps_the_list_of_workspaces() {
     let node = Node::start_at_level(Level::TWO, AppOptions::default()).await;
     node.raise_level().await;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use skep_placement::ids::EntryId;
 
 use crate::keys::ByIdKey;
-use crate::state::{limits, read};
+use crate::state::{limits, lineage, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{AuditField, AuditRecord, AuditSearch};
 
@@ -15,6 +15,8 @@ pub(super) struct Ancestry<'a> {
     state: &'a dyn ReadState,
     /// The ids, each with the value of its term.
     sought: Vec<(EntryId, &'a str)>,
+    /// True if an item also counts under the ids that it has had in other parts and datasources.
+    follows_lineage: bool,
     known: BTreeMap<EntryId, Vec<&'a str>>,
 }
 
@@ -24,13 +26,14 @@ impl<'a> Ancestry<'a> {
         let sought = terms
             .filter(|term| term.field() == AuditField::Within)
             .filter_map(|term| Some((term.value.parse().ok()?, term.value.as_str())));
-        Self { state, sought: sought.collect(), known: BTreeMap::new() }
+        let follows_lineage = search.follows_lineage;
+        Self { state, sought: sought.collect(), follows_lineage, known: BTreeMap::new() }
     }
 
     /// Returns the values of the terms that name the line's entry or a folder above it.
     pub(super) fn sought_above(&mut self, line: &AuditRecord) -> Result<Vec<&'a str>, StateError> {
         if self.sought.is_empty() || !line.within.is_empty() {
-            return Ok(line.within.iter().filter_map(|id| self.term_of(id)).collect());
+            return Ok(line.within.iter().flat_map(|id| self.terms_of(id)).collect());
         }
         let (mut next, mut walked) = (line.entry.clone(), Vec::new());
         let mut found = Vec::new();
@@ -43,7 +46,7 @@ impl<'a> Ancestry<'a> {
             }
             let record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
             let own = record.recycled_from.iter().chain([&next]);
-            walked.push((entry, own.filter_map(|id| self.term_of(id)).collect::<Vec<_>>()));
+            walked.push((entry, own.flat_map(|id| self.terms_of(id)).collect::<Vec<_>>()));
             next = record.parent;
         }
         for (entry, own) in walked.into_iter().rev() {
@@ -53,7 +56,10 @@ impl<'a> Ancestry<'a> {
         Ok(found)
     }
 
-    fn term_of(&self, id: &[u8]) -> Option<&'a str> {
-        self.sought.iter().find(|(sought, _)| sought.0.as_slice() == id).map(|(_, value)| *value)
+    fn terms_of(&self, id: &[u8]) -> impl Iterator<Item = &'a str> {
+        let is_named = move |sought: &[u8]| {
+            sought == id || (self.follows_lineage && lineage::are_related(sought, id))
+        };
+        self.sought.iter().filter(move |(sought, _)| is_named(&sought.0)).map(|(_, value)| *value)
     }
 }

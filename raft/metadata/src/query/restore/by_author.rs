@@ -7,6 +7,7 @@
 //! - No step deletes permanently, or leaves the root of a workspace.
 //! - Only an unrestricted scope reports an entry that the caller may not read.
 
+mod arrivals;
 mod authors;
 mod goals;
 mod obstacles;
@@ -90,11 +91,14 @@ impl UndoPlanner<'_> {
     fn read_feed(&mut self) -> Result<(), StateError> {
         let query = self.query;
         let is_forward = query.pass() == UndoPass::Removals;
+        let seeks_arrivals = query.reports_arrivals && query.pass() == UndoPass::Returns;
         let mut cursor = match query.cursor {
             Some(cursor) => cursor,
             None if is_forward => {
                 UndoCursor { index: self.timeline.index_at(query.since)?, sub: 0 }
             }
+            // A home may have arrived after the period.
+            None if seeks_arrivals => UndoCursor { index: u64::MAX, sub: 0 },
             None => UndoCursor { index: self.timeline.index_at(query.until)? + 1, sub: 0 },
         };
         let start = ChangeKey { index: cursor.index, sub: cursor.sub };
@@ -124,6 +128,8 @@ impl UndoPlanner<'_> {
             let passed = UndoCursor { index: key.index, sub: key.sub + u32::from(is_forward) };
             if query.pass() == UndoPass::Authors {
                 left -= u32::from(self.count_author(record)?);
+            } else if seeks_arrivals && arrivals::is_of_home(&record) {
+                self.report_arrival(&record)?;
             } else if timeline::is_of_tree(&record) && timeline::is_selected(query, &record) {
                 left -= 1;
                 self.page.past_steps = Some(passed);

@@ -26,6 +26,13 @@ pub(super) struct ScopeRoot {
     is_share: bool,
 }
 
+impl ScopeRoot {
+    /// Returns true if the scope is the top of its datasource, which every part has.
+    pub(super) fn spans_parts(self) -> bool {
+        self.is_nested || self.entry == EntryId::ROOT
+    }
+}
+
 pub(super) struct UndoScopes<'a> {
     state: &'a dyn ReadState,
     by_entry: BTreeMap<EntryId, Vec<ScopeRoot>>,
@@ -53,6 +60,11 @@ impl<'a> UndoScopes<'a> {
             });
         }
         Ok(scopes)
+    }
+
+    /// Returns the ids of the scopes' roots.
+    pub(super) fn entries(&self) -> Vec<EntryId> {
+        self.by_entry.keys().copied().collect()
     }
 
     fn sight(&self, root: ScopeRoot) -> Sight<'_> {
