@@ -27,6 +27,8 @@ pub(super) enum Property {
     Shares,
     /// A leaver's files and versions reach the heir, or are listed as a home without an owner.
     Inheritance,
+    /// A move between parts changes nothing that anybody can see or do.
+    Move,
     /// A bucket lists and serves exactly the versions and markers that nothing has ended.
     Versions,
     /// No request ends a held version, or weakens its hold.

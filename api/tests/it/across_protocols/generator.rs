@@ -3,12 +3,15 @@
 
 mod accidents;
 mod departure;
+mod moves;
+
+use std::ops::Range;
 
 use super::bucket;
 use super::places::{Name, Spot, View};
 use super::protocols::Protocol;
 use super::recipes::Recipe;
-use super::steps::{Actor, AppAction, Bucket, Homes, Pause, Step, User};
+use super::steps::{Actor, AppAction, Bucket, Circumstance, Homes, Pause, Step, User};
 
 /// A SplitMix64 generator, so that no upgrade of a library changes the meaning of a seed.
 pub(super) struct Dice(pub(super) u64);
@@ -46,17 +49,24 @@ const ACCIDENTS_FROM: u64 = 10_000;
 const EDITORS_FROM: u64 = 20_000;
 /// From this seed on, half of the runs with spread homes also move one of them.
 const HOME_MOVES_FROM: u64 = 40_000;
+/// These seeds are about moves between parts.
+const MOVES: Range<u64> = 50_000..60_000;
+/// So is every seventh seed from this one on, which includes those that are taken from the clock.
+const SOME_MOVES_FROM: u64 = 1_000_000;
 
 /// Returns about `count` steps, or more.
 pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
     let mut dice = Dice(seed);
+    if MOVES.contains(&seed) || (seed >= SOME_MOVES_FROM && seed.is_multiple_of(7)) {
+        return moves::draw(&mut dice);
+    }
     if seed >= ACCIDENTS_FROM && seed % 5 < 2 {
         let homes = if seed % 5 == 1 { Homes::Spread } else { Homes::Together };
         let mut steps = accidents::draw(&mut dice, count, homes);
         if seed >= HOME_MOVES_FROM && seed % 10 == 1 {
             let user = dice.pick(&[User::Ana, User::Ana, User::Bob]);
             let position = steps.len() - dice.below(steps.len() / 2);
-            steps.insert(position, Step::MoveHome { user });
+            steps.insert(position, Step::MoveHome { user, meanwhile: Circumstance::Usual });
         }
         return steps;
     }

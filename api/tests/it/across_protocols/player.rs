@@ -4,8 +4,10 @@
 
 mod administration;
 mod apps;
+mod comments;
 mod drop_box;
 mod editor;
+mod facts;
 mod files;
 mod handed_shares;
 mod leaving;
@@ -47,6 +49,8 @@ pub(super) struct Player<'a> {
     recycled: BTreeSet<Content>,
     /// The places at which a file was deleted through WebDAV.
     deleted: BTreeSet<Place>,
+    /// The lineages of the files with comments.
+    commented: BTreeSet<String>,
     writes: u32,
     has_accidents: bool,
     watchers: Option<Watchers>,
@@ -68,6 +72,7 @@ impl<'a> Player<'a> {
             editing: editor::Editing::default(),
             recycled: BTreeSet::new(),
             deleted: BTreeSet::new(),
+            commented: BTreeSet::new(),
             writes: 0,
             has_accidents: false,
             watchers: None,
@@ -147,8 +152,10 @@ impl<'a> Player<'a> {
                 Box::pin(self.save_in_editor(user, is_last)).await
             }
             Step::DropIn { user, at } => self.drop_in(user, at).await,
-            Step::Leave(departure) => self.leave(departure).await,
-            Step::MoveHome { user } => Box::pin(self.move_home(user)).await,
+            Step::Leave(departure) => Box::pin(self.leave(departure)).await,
+            Step::MoveHome { user, meanwhile } => Box::pin(self.move_home(user, meanwhile)).await,
+            Step::Comment { user, at } => Box::pin(self.comment(user, at)).await,
+            Step::DeleteInCell { user, at } => Box::pin(self.delete_in_cell(user, at)).await,
             Step::RestoreAsHeir { leaver } => self.restore_as_heir(leaver).await,
             Step::Recover { user, at, as_heir } => self.recover(user, at, as_heir).await,
             Step::EmptyBins => self.empty_bins().await,

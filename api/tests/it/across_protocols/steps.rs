@@ -93,6 +93,34 @@ pub(super) enum Homes {
     Spread,
 }
 
+/// A state of the rights that lasts only while a home moves. In all but the usual one, a workspace
+/// shows the top of the homes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Circumstance {
+    Usual,
+    /// The owner is disabled.
+    Disabled,
+    /// The owner is shut out of the personal files.
+    WithoutAccess,
+    /// The owner may read that workspace.
+    ReadsAllHomes,
+    /// The owner may write in that workspace, and only read the personal files.
+    WritesOnlyFromAbove,
+    /// A security policy closes the paths in the first cell's folder to all others.
+    PathsClosed,
+}
+
+impl Circumstance {
+    pub(super) const ALL: [Self; 6] = [
+        Self::Usual,
+        Self::Disabled,
+        Self::WithoutAccess,
+        Self::ReadsAllHomes,
+        Self::WritesOnlyFromAbove,
+        Self::PathsClosed,
+    ];
+}
+
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Undo {
     pub(super) author: User,
@@ -156,7 +184,11 @@ pub(super) enum Step {
     /// The administrator hands over or deletes an account, or hands over a deleted one's home.
     Leave(Departure),
     /// The administrator moves a home to another part.
-    MoveHome { user: User },
+    MoveHome { user: User, meanwhile: Circumstance },
+    /// Comments on a file.
+    Comment { user: User, at: Spot },
+    /// Deletes a file into a recycle bin in its own folder.
+    DeleteInCell { user: User, at: Spot },
     /// The heir tries to bring back what the leaver deleted, which must do nothing.
     RestoreAsHeir { leaver: User },
     /// The operator brings back a personal file that `user` deleted, by their path or the heir's.
@@ -187,6 +219,7 @@ impl Step {
             | Self::DeleteVersion { by, .. } => Some(by.user),
             Self::CompleteParts { user }
             | Self::EmptyBucket { user, .. }
+            | Self::DeleteInCell { user, .. }
             | Self::SaveInEditor { user, .. }
             | Self::InApp { user, .. } => Some(user),
             _ => None,

@@ -188,7 +188,7 @@ impl World {
         self.administer("PATCH", &url, change).await;
     }
 
-    async fn grant(&self, login: &str, slug: &str, permission: &str) {
+    pub(super) async fn grant(&self, login: &str, slug: &str, permission: &str) {
         let grant = json!({"Login": login, "Workspace": slug, "Permission": permission});
         self.administer("PUT", "/a/skep/grant", grant).await;
     }

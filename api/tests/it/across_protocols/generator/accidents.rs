@@ -28,15 +28,21 @@ pub(super) fn draw(dice: &mut Dice, count: usize, homes: Homes) -> Vec<Step> {
         steps.extend(episode.steps);
         episodes += 1;
     }
-    for step in &mut steps {
-        // A member's draft would be in another part than the cell, so its move would be no save.
+    if homes == Homes::Spread {
+        keep_saves_in_one_part(&mut steps);
+    }
+    steps
+}
+
+/// A member's draft would be in another part than the cell, so its move would be no save.
+pub(super) fn keep_saves_in_one_part(steps: &mut [Step]) {
+    for step in steps {
         if let Step::Save { at, recipe, .. } = step
-            && (homes, at.view, *recipe) == (Homes::Spread, View::Cell, Recipe::FromDraft)
+            && (at.view, *recipe) == (View::Cell, Recipe::FromDraft)
         {
             *recipe = Recipe::RenameOver;
         }
     }
-    steps
 }
 
 impl Episode<'_> {

@@ -36,7 +36,9 @@ impl Player<'_> {
             None => Entrance { reader: Reader::Visitor(id), top: share.url },
         };
         self.entrances.push(entrance.clone());
-        self.watched.push(Watched { id, uuid: share.uuid, entrance, is_file: at.name.is_file() });
+        let item = self.now().ids.get(&at.place(user)).cloned().unwrap_or_default();
+        let is_file = at.name.is_file();
+        self.watched.push(Watched { id, uuid: share.uuid, item, entrance, is_file });
         Ok(true)
     }
 

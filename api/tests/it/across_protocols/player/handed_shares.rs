@@ -6,18 +6,21 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::Player;
+use super::facts::{Fact, Facts};
 use crate::across_protocols::checks::readers::{self, Entrance};
 use crate::across_protocols::checks::{Fault, Property};
 use crate::across_protocols::oracle::{CELL, Reader, ShareId};
 use crate::across_protocols::places::{Area, View};
 use crate::across_protocols::protocols::Protocol;
-use crate::across_protocols::steps::{Actor, Content, Departure, User};
+use crate::across_protocols::steps::{Actor, Circumstance, Content, Departure, User};
 use crate::across_protocols::world::World;
 
 /// A share, with one of its readers.
 pub(super) struct Watched {
     pub(super) id: ShareId,
     pub(super) uuid: String,
+    /// The id of the shared item. It is empty for the first cell, whose folder stays in place.
+    pub(super) item: String,
     pub(super) entrance: Entrance,
     pub(super) is_file: bool,
 }
@@ -27,6 +30,7 @@ impl Watched {
         Vec::from([User::Bob, User::Eve].map(|user| Self {
             id: CELL,
             uuid: world.cell.uuid.clone(),
+            item: String::new(),
             entrance: Entrance { reader: Reader::User(user), top: world.top(View::Cell) },
             is_file: false,
         }))
@@ -37,8 +41,16 @@ impl Watched {
     }
 }
 
+/// The state before a departure.
+pub(super) struct Before {
+    /// One for each watched share.
+    shares: Vec<Observation>,
+    /// `None` unless the home is about to change its part.
+    facts: Option<Facts>,
+}
+
 #[derive(Debug)]
-pub(super) struct Observation {
+struct Observation {
     owner: User,
     /// True for the link of a disabled owner, which shows nothing until it has another.
     is_resting: bool,
@@ -49,14 +61,6 @@ pub(super) struct Observation {
 }
 
 impl Player<'_> {
-    pub(super) async fn observe_shares(&self) -> Vec<Observation> {
-        let mut observations = Vec::new();
-        for share in &self.watched {
-            observations.push(self.observe(share).await);
-        }
-        observations
-    }
-
     async fn observe(&self, share: &Watched) -> Observation {
         let top = &share.entrance.top;
         let mut all = BTreeSet::new();
@@ -91,10 +95,11 @@ impl Player<'_> {
     pub(super) async fn check_shares(
         &self,
         departure: Departure,
-        before: &[Observation],
+        before: &Before,
         answer: &Value,
     ) -> Result<(), Fault> {
-        for (share, before) in self.watched.iter().zip(before) {
+        let changes_part = before.facts.is_some();
+        for (share, before) in self.watched.iter().zip(&before.shares) {
             let Entrance { reader, top } = &share.entrance;
             if *reader == Reader::User(departure.user) {
                 continue;
@@ -118,22 +123,69 @@ impl Player<'_> {
             let may_shrink =
                 !self.denials_of(after.owner).is_subset(&self.denials_of(before.owner));
             let mut lost = before.all.difference(&after.all);
+            // Instants stay behind in the old part. The versions are then compared as facts.
             let is_whole = before.current.is_subset(&after.current)
-                && lost.all(|it| self.retention.may_lack(Area::Common, *it));
+                && (changes_part || lost.all(|it| self.retention.may_lack(Area::Common, *it)));
             Property::Shares.require(may_shrink || is_whole, || fault("serves less"))?;
         }
         Ok(())
     }
 
-    /// Checks that every share serves the same current files as before.
-    pub(super) async fn check_same_shares(&self, before: &[Observation]) -> Result<(), Fault> {
-        for (share, before) in self.watched.iter().zip(before) {
-            let after = self.observe(share).await;
-            let is_same = after.current == before.current && after.all.is_subset(&before.all);
-            Property::Shares.require(is_same, || {
-                format!("{} served {before:?}, and now {after:?}", share.entrance.top)
-            })?;
+    /// Records the state before a departure.
+    pub(super) async fn before(&self, departure: Departure) -> Result<Before, Fault> {
+        let Departure { user, heir, .. } = departure;
+        let part = |user| self.world.node.home_group(&self.world.id(user));
+        let mut facts = None;
+        if self.oracle.holder(user) == user && heir.is_some_and(|heir| part(heir) != part(user)) {
+            self.check_past().await?;
+            facts = Some(self.facts().await);
         }
+        let mut shares = Vec::new();
+        for share in &self.watched {
+            shares.push(self.observe(share).await);
+        }
+        Ok(Before { shares, facts })
+    }
+
+    /// Applies the rule on moves between parts to a hand-over. The heir takes the leaver's place in
+    /// the personal files, and [`Self::check_shares`] judges the shares that begin or end to work.
+    pub(super) async fn check_changed_part(
+        &mut self,
+        departure: Departure,
+        before: Before,
+        answer: &Value,
+    ) -> Result<(), Fault> {
+        let (Some(mut facts), Some(heir)) = (before.facts, departure.heir) else { return Ok(()) };
+        let mut after = self.facts().await;
+        let leaver = Reader::User(departure.user);
+        let home = self.world.top(View::Home);
+        let inherited = self.world.top(View::Inherited(departure.user));
+        let is_alike = self.denials_of(heir).is_subset(&self.denials_of(departure.user));
+        let own = facts.iter().filter(|it| is_alike && it.reader == leaver && it.is_below(&home));
+        let passed_on = Facts::from_iter(own.map(|it| Fact {
+            reader: Reader::User(heir),
+            path: it.path.replacen(&home, &inherited, 1),
+            ability: it.ability.clone(),
+        }));
+        self.compare(&passed_on, &(&after & &passed_on), Circumstance::Usual)?;
+
+        let handed = self.watched.iter().zip(&before.shares);
+        let handed = Vec::from_iter(handed.filter(|(_, was)| was.owner == departure.user));
+        let is_judged = |fact: &Fact| {
+            let is_heir = fact.reader == Reader::User(heir);
+            let changes = |(share, was): &(&Watched, &Observation)| {
+                let is_named = answer["Ended"].to_string().contains(&share.uuid);
+                fact.is_below(&share.entrance.top)
+                    && (is_heir || is_named || was.is_resting || !is_alike)
+            };
+            fact.reader != leaver
+                && !(is_heir && fact.is_below(&inherited))
+                && !handed.iter().any(changes)
+        };
+        facts.retain(is_judged);
+        after.retain(is_judged);
+        self.compare(&facts, &after, Circumstance::Usual)?;
+        self.history_start = self.snapshots.len();
         Ok(())
     }
 

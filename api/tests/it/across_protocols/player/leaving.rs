@@ -22,12 +22,11 @@ impl Player<'_> {
             return Ok(false);
         }
         let new_heir = heir.filter(|_| self.oracle.holder(user) == user);
-        let before = self.observe_shares().await;
+        let before = self.before(departure).await?;
         if heir.is_some() {
             self.lock_a_file(user).await;
         }
-        let homes =
-            Vec::from_iter(User::ALL.into_iter().filter(|it| self.oracle.holder(*it) == user));
+        let homes = self.homes_of(user);
         for &owner in &homes {
             self.world.unwatch_home(owner).await;
         }
@@ -48,8 +47,14 @@ impl Player<'_> {
             self.world.watch_home(owner, self.oracle.holder(owner)).await;
         }
         self.check_shares(departure, &before, &answer).await?;
+        Box::pin(self.check_changed_part(departure, before, &answer)).await?;
         self.check_nothing_is_lost(departure, &answer).await?;
         Ok(true)
+    }
+
+    /// Returns the users whose homes a user has, their own included.
+    pub(super) fn homes_of(&self, user: User) -> Vec<User> {
+        User::ALL.into_iter().filter(|it| self.oracle.holder(*it) == user).collect()
     }
 
     async fn send_departure(&self, departure: Departure) -> Value {
