@@ -56,6 +56,8 @@ pub struct RequestContext {
     pub even_if_frozen: bool,
     /// The start of the request, if it may be a step of a save in several steps.
     pub(crate) save_step_at: Option<Instant>,
+    /// False if what arrives at a path is known to belong there, and so inherits nothing.
+    pub(crate) inherits: bool,
     /// True if copied files keep their ETags, because the copy stands in for a move.
     pub(crate) keeps_version_ids: bool,
     /// Present if the request names a path in a sync folder.
@@ -192,6 +194,7 @@ impl RequestContext {
             connection: None,
             even_if_frozen: false,
             save_step_at: None,
+            inherits: true,
             keeps_version_ids: false,
             sync: None,
             awaits_continue: false,
@@ -284,6 +287,11 @@ impl RequestContext {
     #[must_use]
     pub fn aside(&self) -> Self {
         Self { conditions: Arc::default(), ..self.once() }
+    }
+
+    /// Marks a change that puts entries back, or into a job's hidden folder. They keep their ids.
+    pub(crate) fn without_inheritance(self) -> Self {
+        Self { inherits: false, ..self }
     }
 
     /// Returns a copy without the fencing number, for a step that the fenced lock need not cover.

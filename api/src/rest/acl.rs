@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use skep_metadata::level::Level;
 use skep_metadata::state::people::{parse_role, role_text};
 use skep_metadata::state::rights::DENIALS;
 use skep_placement::chunk::FileHasher;
@@ -17,6 +18,7 @@ use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
 use crate::service::access::acl::{NewAclRow, admin_workspace};
 use crate::service::access::acl_rows::{AclAction, AclFilter, AclRow};
+use crate::service::access::closed_names::closed_paths;
 
 /// One action of one role at one entry. Unknown fields are refused, because a misspelt one would
 /// widen a grant or a deletion.
@@ -69,6 +71,8 @@ pub(crate) struct SearchAclRequest {
     limit: i64,
     /// Returns only `Total`.
     count_only: bool,
+    /// Also returns `DeletedPaths`.
+    with_deleted_paths: bool,
 }
 
 /// A test of rows. An empty list matches anything.
@@ -102,6 +106,21 @@ pub(crate) struct AclCollection {
     /// The number of all matching rows.
     #[serde(rename = "Total")]
     total: usize,
+    /// The paths from which the entries of these rows were deleted, and at which the rows still
+    /// apply. Only those in folders that the caller can open are listed.
+    #[serde(rename = "DeletedPaths", skip_serializing_if = "Option::is_none")]
+    deleted_paths: Option<Vec<DeletedPath>>,
+}
+
+/// A path that passes on the restrictions of a deleted entry.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct DeletedPath {
+    /// The entry, as the rows name it.
+    #[serde(rename = "NodeID")]
+    node: String,
+    /// The path, starting with the slug of a workspace.
+    #[serde(rename = "Path")]
+    path: String,
 }
 
 /// The result of deleting rows.
@@ -146,6 +165,12 @@ pub(crate) async fn search_acl(request: RestRequest) -> RestResult {
         }
         found.total += usize::from(is_match);
     })?;
+    if sent.with_deleted_paths && caller.service().metadata().level() >= Level::FIVE {
+        let entries = found.rows.iter().filter_map(|row| row.node.parse().ok()).collect();
+        let paths = Box::pin(closed_paths(&caller, &entries)).await?.into_iter();
+        let paths = paths.map(|(node, path)| DeletedPath { node: node.to_string(), path });
+        found.deleted_paths = Some(paths.collect());
+    }
     Ok(answer(found))
 }
 

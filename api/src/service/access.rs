@@ -12,6 +12,7 @@ use crate::service::paths::place::Place;
 mod abandoned_locks;
 pub(crate) mod acl;
 pub(crate) mod acl_rows;
+pub(crate) mod closed_names;
 pub(crate) mod explanation;
 mod grant_edit;
 pub(crate) mod holders;

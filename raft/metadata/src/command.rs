@@ -48,7 +48,7 @@ use crate::level::Level;
 use crate::state::GroupKind;
 use crate::state::access::{reach, root};
 use crate::state::buckets::versioned_guard;
-use crate::state::files::allowance;
+use crate::state::files::{allowance, closed_name};
 use crate::state::machines::closed_devices;
 use crate::state::machines::topology;
 use crate::state::rejection::{Stop, invalid, refuse, required};
@@ -150,6 +150,7 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
         What::ReapEntries(command) => history::reap(transaction, command),
         What::EmptyBins(command) => recycle::empty(transaction, command),
         What::FlagBins(command) => flag_bins::step(transaction, command),
+        What::ForgetClosedNames(command) => closed_name::forget(transaction, command),
         What::IndexNotes(command) => note_index::step(transaction, command),
         What::AdoptAttachments(command) => adopt::apply(transaction, command),
         What::RenewLineage(command) => files::new_id::renew_lineage(transaction, command),

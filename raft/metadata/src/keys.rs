@@ -34,6 +34,7 @@ use prost::Message;
 
 use crate::store::{Family, StateError};
 
+pub use access::closed_name::ClosedNameKey;
 pub use access::grant::{GrantByWorkspaceKey, GrantKey};
 pub use access::link::{DownloadCountKey, LinkByHashKey};
 pub use access::revocation::RevocationKey;
@@ -272,6 +273,7 @@ pub enum KeyKind {
     Hidden = 225,
     HiddenExpiry = 226,
     Abandoned = 227,
+    ClosedName = 212,
     RootRules = 244,
     Kept = 245,
     FormerRows = 246,

@@ -7,6 +7,7 @@
 
 mod attachments;
 mod audit_search;
+mod closed_names;
 mod contained;
 mod content;
 mod deleted;
@@ -36,6 +37,7 @@ mod walk;
 
 use skep_placement::ids::{ChunkId, EntryId};
 
+pub use self::closed_names::closed_names;
 pub use self::expiry::ExpirySweep;
 use crate::keys::{
     AppliedIndexKey, ChunkKey, DownloadCountKey, RightsIndexKey, ScrubKey, StampKey, TimeGapsKey,
@@ -146,6 +148,8 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Attachments(query)) => attachments::page(state, query).map(Found::Attachments),
         Some(What::Receipt(key)) => receipt(state, key),
         Some(What::Contained(query)) => contained::find(state, query).map(Found::Contained),
+        Some(What::ClosedNames(after)) => closed_names(state, after).map(Found::ClosedNames),
+        Some(What::Leaving(query)) => closed_names::leaving(state, query).map(Found::Leaving),
         Some(What::Allowance(_)) => allowance::answer(state).map(Found::Allowance),
         Some(What::DueScans(wanted)) => scanning::due(state, wanted).map(Found::DueScans),
         Some(What::Infected(_)) => scanning::infected(state).map(Found::Infected),

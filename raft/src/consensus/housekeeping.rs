@@ -2,6 +2,7 @@
 //! leader's sweeps.
 
 mod ceilings;
+mod closed_names;
 mod collecting;
 pub(crate) mod compaction;
 mod due_rows;

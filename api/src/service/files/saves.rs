@@ -1,7 +1,10 @@
 //! Adds to a command what its group needs to continue a file through an overwrite or a save in
-//! several steps. The group decides whether it is one.
+//! several steps. The group decides whether it is one. From level 5, all protocols inherit.
+
+use std::time::Duration;
 
 use bytes::Bytes;
+use skep_metadata::level::Level;
 use skep_metadata::state::policy::Rules;
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
@@ -12,6 +15,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::EntryId;
 
+use super::heirs;
 use super::tree::is_folder;
 use crate::auth::rights::{Action, Authorized};
 use crate::error_code::Failure;
@@ -35,15 +39,19 @@ impl Service {
         let began = context.save_step_at.filter(|_| !who.identity().link);
         let may_overwrite =
             matches!(what, What::MoveEntry(_) | What::CopyEntry(_) | What::Batch(_));
-        if began.is_none() && !may_overwrite {
-            return Ok(());
-        }
         // This view is at least as recent as the one that authorized the request.
         let view = self.metadata().system_stale();
+        let all = rights::note_restrictions(&view)?;
+        let is_restricting = (!all.namespaces.is_empty() || rights::has_restricted_entries(&view)?)
+            && self.metadata().level() >= Level::FIVE;
+        if began.is_none() && !may_overwrite && !is_restricting {
+            return Ok(());
+        }
         let mut sent = command.restrictions.take().unwrap_or_default();
-        sent.keeps_overwritten = is_policy_shorter_than_bin(&view, place)?;
-        if let Some(began) = began {
-            let all = rights::note_restrictions(&view)?;
+        sent.keeps_overwritten =
+            (began.is_some() || may_overwrite) && is_policy_shorter_than_bin(&view, place)?;
+        sent.inherits = is_restricting && context.inherits && heirs::fills_path(what);
+        if began.is_some() || sent.inherits {
             let files = self.files_of_save(place, what, &view, &mut sent, context).await?;
             for file in &files {
                 sent.entries.extend(rights::restricted_relative(&view, file)?);
@@ -58,6 +66,11 @@ impl Service {
                 sent.dates = rights::restriction_dates(&view, &sent.entries)?;
             }
             (sent.namespaces, sent.opening) = (all.namespaces, all.opening);
+        }
+        if is_restricting {
+            Box::pin(heirs::complete(self, place, what, &mut sent, context)).await?;
+        }
+        if let Some(began) = began {
             let token = who.token_hash().into_iter().flatten().take(8);
             command.saver = Some(Saver {
                 credential: who.identity().user.0.into_iter().chain(token).collect(),
@@ -82,21 +95,18 @@ impl Service {
         let may_inherit = rights::has_restricted_entries(view)?;
         // A new file has no shares, so most uploads need no query.
         let paths = match what {
-            What::PutFile(put) if may_inherit => vec![&put.path],
-            What::CreateFolder(folder) if may_inherit => {
-                vec![&folder.path]
-            }
-            What::SetLock(lock) if may_inherit => vec![&lock.path],
-            What::CopyEntry(copy) if may_inherit => vec![&copy.to],
-            What::MoveEntry(moved) => vec![&moved.from, &moved.to],
-            What::DeleteEntry(delete) => vec![&delete.path],
+            What::MoveEntry(moved) => vec![moved.from.as_ref(), moved.to.as_ref()],
+            What::DeleteEntry(delete) => vec![delete.path.as_ref()],
             What::Batch(batch) => match batch.steps.first().and_then(|it| it.what.as_ref()) {
                 Some(batch_step::What::HoldsStill(check)) if !check.arriving.is_empty() => {
-                    vec![&check.path]
+                    vec![check.path.as_ref()]
                 }
                 _ => return Ok(Vec::new()),
             },
-            _ => return Ok(Vec::new()),
+            _ => match heirs::created_by(what).filter(|_| may_inherit) {
+                Some(path) => vec![Some(path)],
+                None => return Ok(Vec::new()),
+            },
         };
         let paths = paths.into_iter().flatten().cloned().collect();
         Box::pin(self.locate_files_of_save(place, what, paths, sent, context)).await
@@ -122,7 +132,9 @@ impl Service {
         let mut files = predecessors.clone();
         files.extend(Some(last.save_partner).filter(|id| !id.is_empty()));
         files.dedup();
-        if files.is_empty() || last.entry.is_some() != matches!(what, What::DeleteEntry(_)) {
+        if (files.is_empty() && !last.had_folder)
+            || last.entry.is_some() != matches!(what, What::DeleteEntry(_))
+        {
             return Ok(Vec::new());
         }
         let view = self.metadata().system_stale();
@@ -164,11 +176,13 @@ pub(in crate::service) async fn locate(
     // The request is older when its command is applied, but at most until its deadline.
     let age = context.save_step_at.map(|began| context.deadline().duration_since(began));
     let may_inherit = rights::has_restricted_entries(&service.metadata().system_stale())?;
-    let age = age.filter(|_| may_inherit);
+    let inherits = may_inherit && service.metadata().level() >= Level::FIVE;
+    let age = age.or_else(|| inherits.then_some(Duration::ZERO)).filter(|_| may_inherit);
     let wanted = LocateManyQuery {
         paths,
         without_names: true,
         with_save_partners: true,
+        inherits,
         request_micros: age.map(|age| u64::try_from(age.as_micros()).unwrap_or(0)),
         ..LocateManyQuery::default()
     };

@@ -263,12 +263,18 @@ impl Service {
             }));
         }
         let at = steps.len();
-        let item = id_for(was);
-        steps.push(self.recreate_step(path, item.clone(), was, with_hidden));
+        steps.push(self.recreate_step(path.clone(), id_for(was), was, with_hidden));
         for walked in below.iter().filter(|walked| !walked.is_of_bin()) {
             let Some(entry) = &walked.entry else { continue };
-            let path = EntryPath::new(item.clone(), walked.names.clone());
-            steps.push(self.recreate_step(path.exact(), id_for(entry), entry, with_hidden));
+            // The copy gets another id if it inherits, so its members are addressed by path.
+            let mut member = path.clone();
+            member.names.extend_from_slice(&walked.names);
+            let member = if path.exact_from.is_some() {
+                member
+            } else {
+                member.exact_after(path.names.len())
+            };
+            steps.push(self.recreate_step(member, id_for(entry), entry, with_hidden));
         }
         Ok((steps, at))
     }

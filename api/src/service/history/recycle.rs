@@ -169,7 +169,8 @@ impl Service {
         });
         let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
         let what = tree_command::What::Batch(TreeBatch { steps });
-        let proposed = match self.propose_transfer(&from, &to, what, &context.continued()).await {
+        let back = context.continued().without_inheritance();
+        let proposed = match self.propose_transfer(&from, &to, what, &back).await {
             Err(failure) if has_stand_in => return Err(stand_in::as_taken_name(failure, &place)),
             proposed => proposed?,
         };

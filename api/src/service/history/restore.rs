@@ -173,7 +173,7 @@ impl Service {
             // The idempotency key identifies the whole restore, so only the final step carries it.
             // Otherwise later steps would be mistaken for retries of the first.
             let is_last = restored.left == 0;
-            let context = if is_last { context } else { context.once() };
+            let context = if is_last { context } else { context.once() }.without_inheritance();
             let what = tree_command::What::Batch(TreeBatch { steps });
             // This view authorizes the command, so no share can appear unnoticed in between.
             let planned = &*settings;

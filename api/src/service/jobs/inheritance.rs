@@ -101,8 +101,8 @@ fn keeps_lineage(endpoints: &TransferEndpoints, position: &JobPosition) -> bool 
 }
 
 fn refusal() -> Failure {
-    let why = "an entry with restricted access had this name within the last hour, and this one \
-               cannot take on its restrictions because it has shares, comments or restrictions of \
-               its own; upload its contents, or use the web page";
+    let why = "this name passes on the restrictions of another entry, and this one cannot take \
+               them on because it has shares, comments or restrictions of its own; copy it \
+               instead, or choose another name";
     Failure::new(ErrorCode::Forbidden, why)
 }

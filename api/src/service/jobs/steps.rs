@@ -21,7 +21,7 @@ pub(super) async fn step<A: Action>(
     proof: &Authorized<A, Place>,
     what: tree_command::What,
 ) -> Result<Proposed, Failure> {
-    let context = &running.context();
+    let context = &running.context().without_inheritance();
     let (service, what) = (running.service(), &what);
     retried(
         context,

@@ -138,7 +138,9 @@ async fn item(
             running.set_position(position);
             return Ok(used);
         }
-        if there.is_none() && running.inherits() {
+        // A move within a datasource is one command, which inherits by itself.
+        let may_stage = endpoints.removal.is_none() || is_moved_across;
+        if there.is_none() && running.inherits() && may_stage {
             Box::pin(inheritance::plan(running, &endpoints, &source, &mut position)).await?;
         }
         begin(running, &endpoints, &source, stamp, &mut position).await?;
@@ -206,7 +208,7 @@ async fn begin(
     // would overwrite the copy that the first attempt made, whereas a staged copy is linked only
     // once.
     position.stepwise =
-        (endpoints.overwrite || position.may_inherit) && endpoints.removal.is_none();
+        (endpoints.overwrite || position.predecessor.is_some()) && endpoints.removal.is_none();
     position.source = Some(entry_id(source).to_string());
     position.source_etag = Some(source.etag.clone());
     // A share does not allow reading the state from before the share was created.

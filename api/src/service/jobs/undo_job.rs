@@ -51,7 +51,7 @@ pub(crate) async fn propose(
     };
     let what = &tree_command::What::Batch(batch);
     let proposed = retried(context, |context| async move {
-        service.propose_jointly(proof, what.clone(), &context, further).await
+        service.propose_jointly(proof, what.clone(), &context.without_inheritance(), further).await
     });
     proposed.await.map(drop)
 }

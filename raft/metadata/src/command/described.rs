@@ -194,6 +194,7 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
         What::EmptyBins(_)
         | What::ExpireLocks(_)
         | What::FlagBins(_)
+        | What::ForgetClosedNames(_)
         | What::PruneVersions(_)
         | What::QueuePruning(_)
         | What::PruneHistory(_)

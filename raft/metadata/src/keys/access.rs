@@ -1,5 +1,6 @@
 //! The keys of access: workspaces, grants, shares, links and security policies.
 
+pub(super) mod closed_name;
 pub(super) mod grant;
 pub(super) mod link;
 pub(super) mod revocation;

@@ -345,6 +345,13 @@ fn the_keys_of_hidden_versions_and_abandoned_copies_are_frozen() {
 }
 
 #[test]
+fn the_key_of_a_closed_name_is_frozen() {
+    let key = ClosedNameKey::new(EntryId([1; 16]), "d/f", &[2; 16]);
+    let lineage = "02".repeat(10) + &"00".repeat(6);
+    assert_eq!(hex(&key), format!("d4{}642f6600{lineage}", "01".repeat(16)));
+}
+
+#[test]
 fn the_keys_of_virus_scanning_are_frozen() {
     assert_eq!(hex(&ScannerKey {}), "bc");
     assert_eq!(hex(&ScanProgressKey {}), "bd");

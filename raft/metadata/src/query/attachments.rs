@@ -5,11 +5,11 @@ use prost::Message;
 use skep_placement::ids::EntryId;
 
 use crate::keys::{
-    ByIdKey, MessageKey, NoteUserKey, Room, StampKey, TerminatedName, UserNoteKey, VersionKey,
-    WatchKey,
+    ByIdKey, ClosedNameKey, MessageKey, NoteUserKey, Room, StampKey, TerminatedName, UserNoteKey,
+    VersionKey, WatchKey,
 };
 use crate::state::access::reach::former_places;
-use crate::state::files::path;
+use crate::state::files::{closed_name, path};
 use crate::state::people::record_bytes;
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
@@ -92,5 +92,7 @@ fn rows(state: &dyn ReadState, entry: EntryId) -> impl Iterator<Item = Row> {
         });
     let origin = crate::command::origin_of(state, entry).transpose();
     let origin = origin.map(|found| found.map(|origin| attachment(What::Origin(origin))));
-    comments.chain(watches).chain(notes).chain(origin).chain(versions)
+    let closed = read::rows::<ClosedNameKey>(state, &[&entry], Direction::Forward)
+        .map(move |row| -> Row { Ok(attachment(What::ClosedName(closed_name::message(row?)))) });
+    comments.chain(closed).chain(watches).chain(notes).chain(origin).chain(versions)
 }

@@ -48,7 +48,7 @@ pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, 
             one.predecessor = freed_name::predecessor(sight.state, path)?;
         }
         if let Some(age) = query.request_micros.filter(|_| sight.reach.is_none()) {
-            predecessor::add_candidates(sight.state, path, age, &mut one)?;
+            predecessor::add_candidates(sight.state, path, age, query.inherits, &mut one)?;
         }
         if query.without_names {
             (one.names, one.recycled_from) = Default::default();

@@ -1,6 +1,8 @@
 //! The rules for the tree as it is now: entries, paths, locks and quotas.
 
 pub(crate) mod allowance;
+pub(crate) mod closed_name;
+pub(crate) mod editor_copy;
 pub(crate) mod entry;
 pub(crate) mod freed_name;
 pub(crate) mod if_header;

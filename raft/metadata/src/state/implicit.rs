@@ -9,9 +9,10 @@ use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use crate::keys::scope::TokenByScopeKey;
 use crate::keys::{CurrentKey, EntryMetaKey, LockKey, NoteUserKey, StateKey, SumsKey};
+use crate::level::Level;
 use crate::state::access::root;
 use crate::state::files::path::{self, Located};
-use crate::state::files::{lock, tree};
+use crate::state::files::{closed_name, lock, tree};
 use crate::state::indexes::derived::GrantEffect;
 use crate::state::past::bin_role;
 use crate::state::read;
@@ -129,6 +130,12 @@ impl<'a> NamedFolders<'a> {
         has_rows::<TokenByScopeKey>(self.view.state(), entry)
     }
 
+    /// Returns true if the deletion of an entry must leave a closed name.
+    pub(crate) fn closes_name(&self, entry: &[u8]) -> Result<bool, StateError> {
+        Ok(Level::of(self.view.state())? >= Level::FIVE
+            && by_entry::is_restricted(self.view, entry)?)
+    }
+
     pub(crate) fn contains(&self, folder: &[u8]) -> Result<bool, StateError> {
         for row in by_entry::rows_naming(self.view, GrantEffect::Gives, folder)? {
             if row?.workspace == self.workspace {
@@ -155,7 +162,10 @@ pub(crate) fn remove_emptied(
         }
         match lock::check_removal(transaction, &folder) {
             // Nothing is destroyed, so the folder skips the recycle bin even in a share.
-            Ok(()) => tree::discard_duplicate(transaction, &folder, Change::Deleted)?,
+            Ok(()) => {
+                closed_name::leave(transaction, &folder)?;
+                tree::discard_duplicate(transaction, &folder, Change::Deleted)?;
+            }
             Err(Stop::Refused(_)) => break,
             Err(failed) => return Err(failed),
         }

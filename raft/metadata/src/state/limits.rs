@@ -23,6 +23,8 @@ pub(crate) const HEIR_VERSIONS_MAX: usize = 500;
 pub(crate) const HEIR_MEMBERS_MAX: usize = 5_000;
 /// The number of a path's last holders among which its predecessors are sought.
 pub(crate) const PATH_HOLDERS_MAX: usize = 32;
+/// The number of closed names in one answer.
+pub(crate) const CLOSED_NAMES_PER_PAGE: usize = 200;
 /// The time within which an upload must begin to replace its author's empty placeholder.
 pub(crate) const PLACEHOLDER_SECONDS: u64 = 60;
 /// The maximum size of an editor's lock file, which skips the recycle bin.

@@ -17,14 +17,14 @@ use skep_metadata::state::read;
 use skep_metadata::store::{Direction, ReadState, StateError};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    CopyFreeze, DatasourceLimits, DatasourceRecord, Done, EmptyBins, ExpireLocks, FlagBins,
-    IndexNotes, PruneHistory, PruneVersions, QueuePruning, ReapEntries, SetAllowance,
+    ClosedName, CopyFreeze, DatasourceLimits, DatasourceRecord, Done, EmptyBins, ExpireLocks,
+    FlagBins, IndexNotes, PruneHistory, PruneVersions, QueuePruning, ReapEntries, SetAllowance,
     SetDatasourceQuota, TreeCommand, command, tree_command,
 };
 use skep_placement::ids::DatasourceId;
 
-use super::note_index;
 use super::sweep_step::{propose, turns};
+use super::{closed_names, note_index};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
@@ -33,6 +33,7 @@ use crate::consensus::replica::Replica;
 /// starts an unfinished walk again.
 #[derive(Default)]
 pub(super) struct WalkCursors {
+    closed_names: ClosedName,
     emptied_bins: Bytes,
     flagged_bins: Bytes,
     queued_files: QueuePruning,
@@ -73,6 +74,7 @@ pub(super) async fn run(
     }
     sync_freeze(context, replica, &view, &record, due.limits).await;
     note_index::run(context, replica, &view, &due.indexed, &mut cursors.indexed_notes).await;
+    closed_names::run(context, replica, &mut cursors.closed_names).await;
     let has_new_policy = record.policy_changed_at > due.limits.policy_changed_at;
     let is_queued = !has_new_policy
         || queue_all(context, replica, record.policy_changed_at, &mut cursors.queued_files).await;

@@ -128,6 +128,7 @@ impl StagedCopy<'_> {
         };
         let what = &tree_command::What::MoveEntry(moved);
         let mut context = self.running.commit_context();
+        context.inherits = self.running.inherits();
         context.save_step_at =
             position.may_inherit.then(|| inheritance::requested_at(self.running));
         let linked = retried(&context, |context| async move {

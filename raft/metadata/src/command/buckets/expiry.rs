@@ -13,9 +13,9 @@ use crate::level::Level;
 use crate::state::buckets::expiry::{self, Deadline, ExpiringBucket};
 use crate::state::buckets::object::ObjectName;
 use crate::state::buckets::{multipart, root_rules};
-use crate::state::files::lock;
 use crate::state::files::path::{self, Located};
 use crate::state::files::tree::{self, Weight};
+use crate::state::files::{closed_name, lock};
 use crate::state::rejection::{Stop, id, refuse, required};
 use crate::state::rights::Denial;
 use crate::state::transaction::Transaction;
@@ -53,6 +53,10 @@ pub(crate) fn apply(
                 return Err(not_due());
             }
             check_due(transaction, bucket.of_current(&command.key, &located.current)?)?;
+            if let Some((parent, name)) = located.place.as_ref().filter(|_| command.is_restricted) {
+                let row = closed_name::row_for(transaction, &located, *parent, name);
+                closed_name::store(transaction, row)?;
+            }
             key::remove(transaction, &removal(command, root, &located))
         }
         What::Kept(version) => {

@@ -12,7 +12,7 @@ use crate::keys::{
     RoomKey, TerminatedName, TrailingName, UserNoteKey, VersionKey, WatchKey,
 };
 use crate::state::access::reach::former_places;
-use crate::state::files::{path, tree};
+use crate::state::files::{closed_name, path, tree};
 use crate::state::rejection::{Stop, id, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
@@ -69,6 +69,7 @@ pub(super) fn adopt(
         What::Origin(carried) => {
             crate::command::past::carried_origin::adopt(transaction, entry, carried)
         }
+        What::ClosedName(name) => closed_name::adopt(transaction, entry, name),
         What::Watch(record) => {
             watch(transaction, &WatchKey { entry, user: id(&row.user, "user id")? }, record)
         }

@@ -13,7 +13,7 @@ use crate::state::access::reach::origin::{self, BinOrigin};
 use crate::state::access::{reach, root};
 use crate::state::files::path::{self, Located};
 use crate::state::files::tree::{self, Parents, Target};
-use crate::state::files::{entry, lock, precondition};
+use crate::state::files::{closed_name, entry, lock, precondition};
 use crate::state::limits;
 use crate::state::past::bin_role;
 use crate::state::past::feed::{self, TreeChange};
@@ -88,7 +88,7 @@ fn carry_out(
     } else {
         lock::check_new_member(transaction, &target.folder)?;
         if let Some(saved) = save::fill(transaction, &source, &target)? {
-            save::check_members(transaction, &saved)?;
+            save::check_members(transaction, &saved, &source)?;
             save::mark(transaction, saved.entry, freed)?;
             let shown = entry::show(transaction.state(), &saved, false)?;
             return Ok(Done { entry: Some(shown), created: true, ..Done::default() });
@@ -97,7 +97,7 @@ fn carry_out(
     let source = recycle::after_new_bin(transaction, source)?;
     let moved = relink(transaction, command, &source, &target)?;
     reach::check_arrival(transaction, &moved, Some(&source))?;
-    save::check_members(transaction, &moved)?;
+    save::check_members(transaction, &moved, &source)?;
     save::mark(transaction, moved.entry, freed.filter(|_| !origin::may_be_bin(&target.folder)))?;
     if command.restore || (!command.bound_for_bin && has_left_bin(transaction, &source, &target)?) {
         note::write(transaction, moved.entry, recycle::NOTE, None)?;
@@ -242,6 +242,9 @@ fn relink(
         && source.is_within(EntryId::ROOT);
     let from =
         enters_bin.then(|| BinOrigin::of(transaction, source.entry, &target.folder)).transpose()?;
+    if enters_bin {
+        closed_name::leave(transaction, source)?;
+    }
     let moved = tree::relink(transaction, source, &target.folder, &target.name, Change::MovedAway)?;
     match from {
         Some(mut from) => {

@@ -9,14 +9,15 @@ use skep_placement::ids::{ContentId, EntryId};
 
 use super::copy_entry::derive;
 use super::{adopt, note, put_file};
-use crate::keys::{ByIdKey, CurrentKey, VersionByIdKey, VersionKey};
+use crate::keys::{ByIdKey, ClosedNameKey, CurrentKey, VersionByIdKey, VersionKey};
+use crate::level::Level;
 use crate::state::access::reach::{self, former_places, origin};
 use crate::state::access::root;
 use crate::state::buckets::versioned_guard;
 use crate::state::contents::content;
-use crate::state::files::lock;
 use crate::state::files::path::{self, Located};
 use crate::state::files::tree::{self, Target};
+use crate::state::files::{closed_name, lock};
 use crate::state::past::bin_role;
 use crate::state::rejection::{Stop, id, refuse};
 use crate::state::transaction::Transaction;
@@ -65,6 +66,7 @@ pub(crate) fn renew_lineage(
     }
     let shares_ended_at = tree::by_id(transaction, source.entry)?.1.shares_ended_at;
     let target = Target { folder: Rc::new(folder), name, existing: None };
+    closed_name::reopen(transaction, &source)?;
     move_as(transaction, &source, parts, &target, entry)?;
     let (key, record) = tree::by_id(transaction, entry)?;
     transaction.put(&key, &ByIdRecord { shares_ended_at, ..record });
@@ -136,6 +138,13 @@ fn move_folder(
         transaction.check_size()?;
     }
     note::copy(transaction, source.entry, entry)?;
+    if transaction.level() >= Level::FIVE {
+        let state = transaction.state();
+        let closed = read::rows::<ClosedNameKey>(state, &[&source.entry], Direction::Forward);
+        for (key, record) in closed.collect::<Result<Vec<_>, StateError>>()? {
+            transaction.put(&ClosedNameKey { folder: entry, ..key }, &record);
+        }
+    }
     let left = read::count::<CurrentKey>(transaction.state(), &[&source.entry])?;
     assert_eq!(left, 0, "members would be discarded with the old id of their folder");
     tree::discard_duplicate(transaction, source, Change::Replaced)?;

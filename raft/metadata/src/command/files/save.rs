@@ -33,6 +33,7 @@ use crate::level::Level;
 use crate::state::access::reach::origin;
 use crate::state::contents::content;
 use crate::state::files::path::{self, Located};
+use crate::state::files::predecessor::is_restricted;
 use crate::state::files::tree::{self, Target};
 use crate::state::files::{freed_name, lock};
 use crate::state::past::bin_role;
@@ -258,10 +259,6 @@ fn successor_id(transaction: &Transaction<'_>, original: EntryId, drawn: EntryId
     } else {
         drawn
     }
-}
-
-fn is_restricted(transaction: &Transaction<'_>, file: EntryId) -> bool {
-    transaction.restrictions().entries.iter().any(|named| lineage::are_related(named, &file.0))
 }
 
 /// Returns the file that the caller has just taken from the target's name.

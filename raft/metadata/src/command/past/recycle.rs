@@ -14,7 +14,7 @@ use crate::state::access::reach::BIN;
 use crate::state::access::reach::origin::BinOrigin;
 use crate::state::access::root;
 use crate::state::files::path::{self, Located};
-use crate::state::files::{lock, tree};
+use crate::state::files::{closed_name, lock, tree};
 use crate::state::past::bin_role;
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
@@ -176,6 +176,7 @@ fn enter(
 ) -> Result<Recycled, Stop> {
     let wanted = located.place.as_ref().map_or("", |(_, name)| name);
     let name = free_name(transaction, bin.entry, wanted, located.is_folder())?;
+    closed_name::leave(transaction, located)?;
     let moved = tree::relink(transaction, located, bin, &name, why)?;
     origin.store(transaction, &moved)?;
     crate::command::files::note::write(

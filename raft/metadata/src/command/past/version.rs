@@ -6,7 +6,7 @@
 use skep_placement::ids::{ContentId, EntryId, VersionId};
 
 use crate::command::access::replacement;
-use crate::command::files::{note, put_file};
+use crate::command::files::{note, put_file, save};
 use crate::keys::{ByIdKey, Descending, VersionByIdKey, VersionKey};
 use crate::level::Level;
 use crate::state::access::reach::{self, Sight};
@@ -22,8 +22,8 @@ use crate::state::transaction::{Transaction, take, take_saturating};
 use crate::state::{limits, object_id, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
-    ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, TagVersion,
-    UseVersion, VersionRecord,
+    ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, EntryKind, RejectionCode,
+    TagVersion, UseVersion, VersionRecord,
 };
 
 /// The namespace under which the feed reports version changes that do not replace the current
@@ -68,7 +68,15 @@ pub(crate) fn use_again(
     let located = match &target.existing {
         Some(existing) => put_file::add_version(transaction, &target, existing, &mut version)?,
         None => {
-            put_file::new_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?
+            let entry = id(&command.entry, "entry id")?;
+            let mut write = |it: &mut Transaction<'_>, entry: EntryId| {
+                put_file::new_file(it, &target, entry, &mut version)
+            };
+            if transaction.restrictions().inherits {
+                save::create_heir(transaction, &target, EntryKind::File, entry, write)?
+            } else {
+                write(transaction, entry)?
+            }
         }
     };
     // Security policies can test notes. So when a content is reused in another file, copy the notes

@@ -279,6 +279,7 @@ impl<'a> Search<'a> {
         let parents = located.chain.into_iter().rev().take_while(|it| *it != self.bucket.root);
         let mut expire = self.expire(key, What::Current(current.changed_at));
         expire.removable = self.named.removable(parents.map(tree::bytes_of))?;
+        expire.is_restricted = self.named.closes_name(&current.entry)?;
         if self.has_bin {
             let unique = [entry.0.as_slice(), &self.ages.now().to_be_bytes()].concat();
             expire.bin = Bytes::copy_from_slice(&hash(&unique)).slice(..16);

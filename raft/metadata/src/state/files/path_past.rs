@@ -1,10 +1,12 @@
 //! Finds the entries that have lately been at a path, also in folders that have left it since.
+//! From level 5, the closed names of the path count too, whatever their age.
 
 use std::cmp::Reverse;
 
 use skep_placement::ids::EntryId;
 
 use crate::keys::{CurrentKey, GoneKey, HistoryKey, TerminatedName};
+use crate::state::files::closed_name;
 use crate::state::files::path::{self, Located};
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
@@ -16,6 +18,17 @@ pub(crate) struct PathPast {
     since: u64,
     present: Option<EntryId>,
     former: Vec<Departure>,
+    /// The folders with closed names below this path, each with the way from it to here, which is
+    /// empty or ends in a slash. `None` if closed names do not count.
+    anchors: Option<Vec<(EntryId, String)>>,
+}
+
+/// The part of the past that a request considers.
+#[derive(Clone, Copy)]
+pub(crate) struct Horizon {
+    /// The stamp at which the request began.
+    pub(crate) began_at: u64,
+    pub(crate) with_closed_names: bool,
 }
 
 /// An entry's departure from a path, by itself or with a folder above it.
@@ -30,15 +43,17 @@ pub(crate) struct Departure {
 }
 
 impl PathPast {
-    /// Returns the past of a folder's path, for a request that began at a stamp.
+    /// Returns the past of a folder's path.
     pub(crate) fn of(
         state: &dyn ReadState,
         folder: &Located,
-        began_at: u64,
+        Horizon { began_at, with_closed_names }: Horizon,
     ) -> Result<Self, StateError> {
         let since = began_at.saturating_sub(limits::INHERITANCE_SECONDS * 1_000_000);
         let mut chain = folder.chain_with_self().into_iter();
-        let mut past = Self { since, present: chain.next(), former: Vec::new() };
+        let present = chain.next();
+        let anchors = with_closed_names.then(|| in_use(state, Vec::new(), present)).transpose()?;
+        let mut past = Self { since, present, former: Vec::new(), anchors };
         for (name, entry) in path::names_of(state, folder.entry)?.iter().zip(chain) {
             past = past.below(state, name, Some(entry))?;
         }
@@ -55,12 +70,23 @@ impl PathPast {
         let all = self.departures(state, name)?.into_iter().flatten();
         let folders = all.filter(|it| it.was.kind() == EntryKind::Folder);
         let former = latest(folders.filter(|it| Some(it.entry) != present));
-        Ok(Self { since: self.since, present, former })
+        let extended = |(folder, way): &(EntryId, String)| (*folder, format!("{way}{name}/"));
+        let anchors = self.anchors.as_ref().map(|all| all.iter().map(extended).collect());
+        let anchors = anchors.map(|all| in_use(state, all, present)).transpose()?;
+        Ok(Self { since: self.since, present, former, anchors })
     }
 
     /// Leaves out the present folder, which has spent its own past at another path.
-    pub(crate) fn before_arrival(self) -> Self {
+    pub(crate) fn before_arrival(mut self) -> Self {
+        if let Some(anchors) = &mut self.anchors {
+            anchors.retain(|(_, way)| !way.is_empty());
+        }
         Self { present: None, ..self }
+    }
+
+    /// Returns true if a former folder at this path has left closed names below it.
+    pub(crate) fn has_closed_names(&self) -> bool {
+        self.anchors.iter().flatten().any(|(_, way)| !way.is_empty())
     }
 
     /// Iterates over the folders that have left the path, the last one first.
@@ -70,7 +96,7 @@ impl PathPast {
 
     /// Returns for each folder the last entry of a kind that had a name in it, the last one first,
     /// unless a save only borrowed the name. A folder may have lost its entry at another path, so
-    /// no folder's entry hides that of another.
+    /// no folder's entry hides that of another. The closed names follow.
     pub(crate) fn last_holders(
         &self,
         state: &dyn ReadState,
@@ -79,7 +105,23 @@ impl PathPast {
     ) -> Result<Vec<Departure>, StateError> {
         let by_folder = self.departures(state, name)?.into_iter();
         let last = by_folder.filter_map(|all| all.into_iter().find(|it| it.was.kind() == kind));
-        Ok(latest(last.filter(|it| !it.was_borrowed)))
+        let mut holders = latest(last.filter(|it| !it.was_borrowed));
+        let mut closed = Vec::new();
+        for (folder, way) in self.anchors.iter().flatten() {
+            for record in closed_name::at(state, *folder, format!("{way}{name}"))? {
+                let Some(was) = record.was.filter(|it| it.kind() == kind) else { continue };
+                closed.push(Departure {
+                    entry: read::stored_id(&was.entry, "an entry id")?,
+                    was,
+                    rights_index: record.rights_index,
+                    was_unnoted: true,
+                    left_at: record.left_at,
+                    was_borrowed: false,
+                });
+            }
+        }
+        holders.extend(latest(closed.into_iter()));
+        Ok(holders)
     }
 
     /// Returns for each folder the departures from a name, the last one first.
@@ -137,6 +179,21 @@ impl PathPast {
         }
         Ok(found)
     }
+}
+
+/// Returns those anchors that have closed names on their way, including the present folder.
+fn in_use(
+    state: &dyn ReadState,
+    above: Vec<(EntryId, String)>,
+    present: Option<EntryId>,
+) -> Result<Vec<(EntryId, String)>, StateError> {
+    let mut anchors = Vec::new();
+    for (folder, way) in above.into_iter().chain(present.map(|it| (it, String::new()))) {
+        if closed_name::has_rows(state, folder, &way)? {
+            anchors.push((folder, way));
+        }
+    }
+    Ok(anchors)
 }
 
 /// Returns a bounded number of departures, the last one first.

@@ -23,8 +23,8 @@ use crate::keys::{
 };
 use crate::level::Level;
 use crate::state::access::{reach, root};
-use crate::state::files::lock;
 use crate::state::files::path::Located;
+use crate::state::files::{closed_name, lock};
 use crate::state::past::bin_role;
 use crate::state::past::feed::{self, TreeChange};
 use crate::state::rejection::{Stop, invalid, refuse};
@@ -342,6 +342,7 @@ pub(crate) fn discard(
     why: Change,
 ) -> Result<(), Stop> {
     reach::check_destruction(transaction, located)?;
+    closed_name::leave(transaction, located)?;
     discard_duplicate(transaction, located, why)
 }
 

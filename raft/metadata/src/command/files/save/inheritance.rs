@@ -10,7 +10,7 @@ use super::{is_recent, is_restricted, names};
 use crate::command::access::replacement::{self, Replacement};
 use crate::command::files::copy_entry::derive;
 use crate::command::files::{new_id, note};
-use crate::keys::{GoneKey, Room, RoomKey};
+use crate::keys::{ClosedNameKey, GoneKey, Room, RoomKey};
 use crate::level::Level;
 use crate::state::files::freed_name;
 use crate::state::files::path::Located;
@@ -35,7 +35,8 @@ pub(in crate::command) fn create_heir(
     let Some(predecessor) = predecessor_at(transaction, target, kind)? else {
         return write(transaction, drawn);
     };
-    let made = write(transaction, predecessor.heir_id(drawn))?;
+    let entry = predecessor::new_id(transaction, predecessor, drawn)?;
+    let made = write(transaction, entry)?;
     pass_notes(transaction, predecessor, made.entry)?;
     Ok(made)
 }
@@ -55,18 +56,33 @@ pub(super) fn move_in(
     }
     // A job knows its copy by the id, which it chose before this predecessor had left.
     if transaction.level() >= Level::FOUR && !source.is_within(EntryId::ROOT) {
-        return Err(refusal(source.kind, "was already on its way"));
+        return Err(refusal(transaction, source.kind, "was already on its way"));
     }
+    move_as_heir(transaction, source, target, predecessor).map(Some)
+}
+
+/// Moves `source` to a free name or to its own, under an id of the predecessor's lineage.
+pub(super) fn move_as_heir(
+    transaction: &mut Transaction<'_>,
+    source: &Located,
+    target: &Target,
+    predecessor: Predecessor,
+) -> Result<Located, Stop> {
     // These name the source's id, and would not follow it to a new one.
     if is_restricted(transaction, source.entry)
         || replacement::is_shared(transaction, source)
         || transaction.get(&RoomKey { room: Room::Entry(source.entry) })?.is_some()
     {
-        return Err(refusal(source.kind, "has shares, comments or restrictions of its own"));
+        return Err(refusal(
+            transaction,
+            source.kind,
+            "has shares, comments or restrictions of its own",
+        ));
     }
-    let parts = new_id::parts_of(transaction, source, |cause| refusal(source.kind, cause))?;
+    let parts =
+        new_id::parts_of(transaction, source, |cause| refusal(transaction, source.kind, cause))?;
     let drawn = EntryId(derive(&transaction.stamp().to_be_bytes(), b"entry", source.entry));
-    new_id::move_as(transaction, source, parts, target, predecessor.heir_id(drawn)).map(Some)
+    new_id::move_as(transaction, source, parts, target, predecessor.heir_id(drawn))
 }
 
 /// Rejects a move over an entry of the other kind, which has not inherited what `source` must.
@@ -102,7 +118,7 @@ pub(in crate::command) fn check_arrival_by_job(
         && !lineage::are_related(&predecessor.entry.0, &command.arriving)
         && has_restrictions(transaction, predecessor.entry)?
     {
-        return Err(refusal(EntryKind::File, "comes from another datasource"));
+        return Err(refusal(transaction, EntryKind::File, "comes from another datasource"));
     }
     Ok(Done::default())
 }
@@ -132,6 +148,9 @@ pub(in crate::command) fn leaving<T>(
             transaction.put(&key, &GoneRecord { was_borrowed: true, ..gone });
         }
     }
+    if is_backup && transaction.level() >= Level::FIVE {
+        transaction.delete(&ClosedNameKey::new(*parent, name, &file.entry.0));
+    }
     Ok(left)
 }
 
@@ -143,7 +162,11 @@ pub(super) fn pass_notes(
     if !from.passes_notes || note::copy_tested(transaction, from.entry, to)? {
         Ok(())
     } else {
-        Err(refusal(EntryKind::File, "has another value in a tag that a security policy tests"))
+        Err(refusal(
+            transaction,
+            EntryKind::File,
+            "has another value in a tag that a security policy tests",
+        ))
     }
 }
 
@@ -192,8 +215,15 @@ fn last_file(transaction: &Transaction<'_>, target: &Target) -> Result<Option<En
     Ok(Some(read::stored_id(&last.was.entry, "an entry id")?))
 }
 
-fn refusal(kind: EntryKind, cause: &str) -> Stop {
+fn refusal(transaction: &Transaction<'_>, kind: EntryKind, cause: &str) -> Stop {
     let kind = if kind == EntryKind::Folder { "folder" } else { "file" };
+    if transaction.restrictions().inherits {
+        let detail = format!(
+            "this name passes on the restrictions of another {kind}, and this one cannot take them \
+             on because it {cause}; copy it instead, or choose another name"
+        );
+        return refuse(RejectionCode::Forbidden, detail);
+    }
     let detail = format!(
         "a {kind} with restricted access had this name within the last hour, and this one cannot \
          take on its restrictions because it {cause}; upload its contents, or use the web page"

@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 
 use skep_placement::ids::EntryId;
 
-use super::inheritance::pass_notes;
+use super::inheritance::{move_as_heir, pass_notes};
 use crate::keys::{ByIdKey, CurrentKey};
-use crate::state::files::path::Located;
+use crate::state::files::path::{self, Located};
 use crate::state::files::path_past::PathPast;
-use crate::state::files::predecessor;
+use crate::state::files::predecessor::{self, Predecessor};
+use crate::state::files::tree::Target;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{lineage, read};
@@ -28,12 +29,16 @@ pub(in crate::command) fn members_may_inherit(
 
 /// Passes notes to the files in a moved folder, and rejects the move if a member needs another
 /// lineage. It cannot get a new id, because the command does not know whether it is shared.
+/// The members of a copy that a job has staged can, because they are new.
 pub(in crate::command) fn check_members(
     transaction: &mut Transaction<'_>,
     moved: &Located,
+    source: &Located,
 ) -> Result<(), Stop> {
     let Some(past) = reused_path(transaction, moved)? else { return Ok(()) };
     let suspects = folders_of_restricted(transaction)?;
+    let inherits = transaction.restrictions().inherits;
+    let is_copy = inherits && !source.is_within(EntryId::ROOT) && !transaction.is_arrival();
     let state = transaction.state();
     let mut heirs = Vec::new();
     let mut open = vec![(moved.clone(), past)];
@@ -48,9 +53,14 @@ pub(in crate::command) fn check_members(
             let name = key.name.0;
             let member = Located::linked(folder.entry, &name, current, folder.chain_with_self())?;
             let found = predecessor::find_in(transaction, &past, &folder, &name, member.kind)?;
-            if found.is_some_and(|it| it.excludes(&member.entry.0)) {
-                let detail = "something in this folder would take a path that had restricted \
-                              access within the last hour; copy the folder, or use the web page";
+            if !is_copy && found.is_some_and(|it| it.excludes(&member.entry.0)) {
+                let detail = if inherits {
+                    "something in this folder would take a path that passes on restrictions; copy \
+                     the folder instead, or choose another name"
+                } else {
+                    "something in this folder would take a path that had restricted access within \
+                     the last hour; copy the folder, or use the web page"
+                };
                 return Err(refuse(RejectionCode::Forbidden, detail));
             }
             heirs.extend(found.map(|it| (it, member.entry)));
@@ -60,7 +70,25 @@ pub(in crate::command) fn check_members(
             }
         }
     }
-    heirs.into_iter().try_for_each(|(from, heir)| pass_notes(transaction, from, heir))
+    heirs.into_iter().try_for_each(|(from, heir)| inherit(transaction, from, heir))
+}
+
+/// Gives a member the notes of its predecessor, and its lineage if it lacks that.
+fn inherit(
+    transaction: &mut Transaction<'_>,
+    from: Predecessor,
+    heir: EntryId,
+) -> Result<(), Stop> {
+    pass_notes(transaction, from, heir)?;
+    if from.excludes(&heir.0)
+        && let Some(member) = path::locate(transaction.state(), heir)?
+        && let Some((parent, name)) = member.place.clone()
+        && let Some(folder) = path::locate(transaction.state(), parent)?
+    {
+        let target = Target { folder: folder.into(), name, existing: None };
+        move_as_heir(transaction, &member, &target, from)?;
+    }
+    Ok(())
 }
 
 /// Returns the past of a folder's path, if another folder has lately left it.
@@ -72,7 +100,7 @@ fn reused_path(
         return Ok(None);
     }
     let past = predecessor::past_of(transaction, entry)?;
-    Ok(past.filter(|it| it.former_folders().next().is_some()))
+    Ok(past.filter(|it| it.former_folders().next().is_some() || it.has_closed_names()))
 }
 
 /// Returns false if no former folder has held anything restricted, which spares a large tree the
@@ -83,14 +111,15 @@ fn may_pass_on(
     suspects: &BTreeSet<EntryId>,
 ) -> bool {
     let tests_notes = !transaction.restrictions().namespaces.is_empty();
-    past.former_folders().any(|folder| tests_notes || suspects.contains(&folder))
+    past.has_closed_names()
+        || past.former_folders().any(|folder| tests_notes || suspects.contains(&folder))
 }
 
 /// Returns the folders that are or were above a restricted entry.
 fn folders_of_restricted(transaction: &Transaction<'_>) -> Result<BTreeSet<EntryId>, StateError> {
     let mut folders = BTreeSet::new();
-    for named in &transaction.restrictions().entries {
-        let Ok(named) = EntryId::try_from(named.as_ref()) else { continue };
+    for named in predecessor::restricted(transaction) {
+        let Ok(named) = EntryId::try_from(named) else { continue };
         for row in lineage::relatives(transaction.state(), named) {
             let mut open = vec![row?.1];
             while let Some(record) = open.pop() {

@@ -3,8 +3,7 @@
 //! A share continues only through these names, so the list leaves out what people or rotations
 //! choose for a document that they mean to keep, such as `offer-old.pdf` or `log.1`.
 
-/// The endings that editors add to a file's name, or put in place of its extension.
-const BACKUP_ENDINGS: [&str; 4] = ["~", ".bak", ".old", "___jb_old___"];
+use crate::state::files::editor_copy::BACKUP_ENDINGS;
 
 /// Returns true if a program may have chosen the name `to` for its backup of `from`.
 pub(super) fn is_backup(from: &str, to: &str) -> bool {

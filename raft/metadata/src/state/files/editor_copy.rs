@@ -1,0 +1,38 @@
+//! The names under which editors keep a copy of a file beside it.
+//!
+//! Such a copy inherits its original's restrictions. The list is closed, because a name that merely
+//! contains another, such as `pay.txt.pdf`, is a document of its own.
+
+use crate::wire::meta::v1::EntryKind;
+
+/// The endings that editors add to a file's name, or put in place of its extension.
+pub(crate) const BACKUP_ENDINGS: [&str; 4] = ["~", ".bak", ".old", "___jb_old___"];
+/// The endings under which editors write a file's next content.
+const DRAFT_ENDINGS: [&str; 2] = [".tmp", "___jb_tmp___"];
+
+/// Returns the names of the files of which a new entry may be a copy.
+pub(crate) fn originals(name: &str, kind: EntryKind) -> Vec<&str> {
+    let mut found = Vec::new();
+    // On macOS, this is a file or a folder that holds the file.
+    found.extend(name.rsplit_once(".sb-").filter(|(_, end)| !end.contains('.')).map(|it| it.0));
+    if kind == EntryKind::File {
+        let endings = BACKUP_ENDINGS.iter().chain(&DRAFT_ENDINGS);
+        found.extend(endings.filter_map(|end| without_ending(name, end)));
+        found.extend(name.strip_prefix('#').and_then(|rest| rest.strip_suffix('#')));
+        // Emacs numbers its backups.
+        let numbered = name.strip_suffix('~').and_then(|rest| rest.rsplit_once(".~"));
+        found.extend(numbered.filter(|(_, it)| it.parse::<u32>().is_ok()).map(|it| it.0));
+        // Vim counts down from `.swp`, and adds no second dot in front of a hidden file.
+        if let Some((hidden, "p" | "o" | "n" | "m")) = name.rsplit_once(".sw")
+            && let Some(plain) = hidden.strip_prefix('.')
+        {
+            found.extend([plain, hidden]);
+        }
+    }
+    found
+}
+
+fn without_ending<'a>(name: &'a str, ending: &str) -> Option<&'a str> {
+    let (start, end) = name.split_at_checked(name.len().checked_sub(ending.len())?)?;
+    end.eq_ignore_ascii_case(ending).then_some(start)
+}
