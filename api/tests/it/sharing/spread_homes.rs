@@ -1,6 +1,7 @@
 //! Existing homes move to other parts.
 
 mod afterwards;
+mod unchanged;
 
 use futures_util::future::join3;
 use serde_json::{Value, json};

@@ -1,0 +1,190 @@
+//! Shares show and allow the same after their home has moved. The random test across protocols
+//! covers the usual steps, and these tests those that it cannot draw.
+
+use serde_json::{Value, json};
+
+use crate::people_fixtures::{Person, column};
+use crate::shares::TestShare;
+use crate::sharing::{Office, PLAN, PLANS, card_path};
+
+const RESUME: &str = "/a/skep/share/resume";
+
+impl Office {
+    async fn permit(&self, login: &str, slug: &str, permission: &str) {
+        let grant = json!({"Login": login, "Workspace": slug, "Permission": permission});
+        self.administer("PUT", "/a/skep/grant", grant).await;
+    }
+
+    async fn show_all_homes(&self) {
+        let top = json!({"RootNodes": {"all": {"Path": "personal/"}}, "AllowOverlap": true});
+        self.administer("PUT", "/a/workspace/homes", top).await;
+    }
+
+    async fn move_as(&self, who: &Person, from: &str, to: &str) {
+        let bearer = format!("Bearer {}", who.token);
+        let target = format!("/dav/{to}");
+        let headers = [("authorization", bearer.as_str()), ("destination", target.as_str())];
+        let moved = self.node.visit("MOVE", &format!("/dav/{from}"), &headers, "").await;
+        assert!(moved.status.is_success(), "{}", moved.text());
+    }
+
+    /// Counts the versions of a file that Bob sees in a cell.
+    async fn versions_for_bob(&self, cell: &TestShare, name: &str) -> usize {
+        let wanted = json!({"NodePaths": [format!("{}/{name}", cell.slug)], "Versions": true});
+        let found = self.node.call_as(&self.bob, "POST", "/a/tree/stats", wanted).await;
+        column(&found["Nodes"], "/Etag").len()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_bin_that_has_entered_a_cell_keeps_its_secrets() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    let Office { node, ana, bob } = &office;
+    let cell = office.cell(&[(&bob.id, "r")]).await;
+    office.write("personal-files/own/diary", "private").await;
+    let own = node.create_cell(&ana.token, "Own", &["personal-files/own"], &[]).await;
+    assert_eq!(office.send(ana, "DELETE", &format!("/dav/{}/diary", own.slug)).await.status, 204);
+    office.save(&format!("{}/recycle_bin/put", own.slug), "private").await;
+    office.relocate("personal-files/own", &format!("{PLANS}/own")).await;
+    for moves in 0..3 {
+        if moves > 0 {
+            office.spread_home("ana").await;
+        }
+        for name in ["diary", "put"] {
+            let read = async |who, top: &str| {
+                office.send(who, "GET", &format!("/dav/{top}/own/recycle_bin/{name}")).await.status
+            };
+            assert_eq!(read(bob, &cell.slug).await, 404, "{name} after {moves} moves");
+            assert_eq!(read(ana, PLANS).await, 200, "{name} after {moves} moves");
+        }
+    }
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_on_paths_hides_only_the_past_of_a_folder_that_has_moved() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    let Office { node, ana, bob } = &office;
+    let wandering = office.cell(&[(&bob.id, "r")]).await;
+    for folder in ["vault", "old/stays"] {
+        office.write(&format!("personal-files/{folder}/file"), "first").await;
+    }
+    let members = [(bob.id.as_str(), "r")];
+    let staying = node.create_cell(&ana.token, "Stays", &["personal-files/old/stays"], &members);
+    let staying = staying.await;
+    office.save("personal-files/old/stays/file", "second").await;
+    office.relocate("personal-files/old", "common-files/old").await;
+    office.relocate("common-files/old", "personal-files/old").await;
+    office.relocate(PLANS, "personal-files/vault/plans").await;
+    for text in ["secret", "redacted"] {
+        office.save("personal-files/vault/plans/plan.txt", text).await;
+    }
+    office.relocate("personal-files/vault/plans", PLANS).await;
+    let options = json!({"matches": ".*/vault/.*"}).to_string();
+    let rule = json!({
+        "effect": "deny", "subjects": ["user:bob"], "resources": ["acl"], "actions": ["read"],
+        "conditions": {"NodeMetaPath": {"type": "StringMatchCondition", "jsonOptions": options}},
+    });
+    let policy = json!({"Uuid": "vault", "ResourceGroup": "acl", "Policies": [rule]});
+    office.administer("PUT", "/a/policy", policy).await;
+    for moves in 0..3 {
+        if moves > 0 {
+            office.spread_home("ana").await;
+        }
+        assert_eq!(office.versions_for_bob(&wandering, "plan.txt").await, 1, "{moves} moves");
+        assert_eq!(office.versions_for_bob(&staying, "file").await, 2, "{moves} moves");
+    }
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_namesake_of_the_shared_folder_stays_outside() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    let admin = office.node.admin().await;
+    // The new folder takes over the lineage of the restricted one whose name it gets.
+    office.deny(&admin, PLANS).await;
+    let former = office.uuid(PLANS).await;
+    office.relocate(PLANS, "personal-files/aside").await;
+    assert_eq!(office.send(&office.ana, "MKCOL", &format!("/dav/{PLANS}")).await.status, 201);
+    assert_eq!(office.uuid(PLANS).await[..23], former[..23]);
+    let cell = office.cell(&[(&office.bob.id, "r")]).await;
+    office.save("personal-files/aside/plan.txt", "redacted").await;
+    office.relocate("personal-files/aside/plan.txt", &format!("{PLANS}/new.txt")).await;
+    assert_eq!(office.versions_for_bob(&cell, "new.txt").await, 1);
+    office.node.skip_seconds(3_601).await;
+    office.spread_home("ana").await;
+    let bob = Person { token: office.node.session_of("bob").await, ..office.bob.clone() };
+    let office = Office { bob, ..office };
+    assert_eq!(office.versions_for_bob(&cell, "new.txt").await, 1);
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_share_keeps_its_workspace_and_is_resumed_once_it_has_lost_that() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    let Office { node, ana, bob } = &office;
+    office.show_all_homes().await;
+    office.permit("ana", "homes", "r").await;
+    let own = office.cell(&[(&bob.id, "rw")]).await;
+    let from_above = office.link(&format!("homes/{}/plans", ana.id), json!({})).await;
+    office.permit("ana", "personal-files", "").await;
+    office.spread_home("ana").await;
+    assert_eq!(office.on_plan(bob, "GET", &own).await, 404);
+    assert_eq!(office.stranger("GET", &from_above, "/dav/plan.txt").await.status, 200);
+
+    office.permit("ana", "homes", "").await;
+    let resume =
+        async || node.status_as(ana, "POST", RESUME, json!({"Uuid": from_above.uuid})).await;
+    assert_eq!(resume().await, 409, "she cannot open it anywhere");
+    office.permit("ana", "personal-files", "rw").await;
+    let in_cell = format!("/dav/{}/plan.txt", own.slug);
+    assert_eq!(node.status_as(bob, "PUT", &in_cell, json!(2)).await, 204);
+    assert_eq!(office.stranger("GET", &from_above, "/dav/plan.txt").await.status, 404);
+    assert_eq!(resume().await, 200);
+    assert_eq!(office.stranger("GET", &from_above, "/dav/plan.txt").await.text(), "2");
+    worker.stop().await;
+    office.close().await;
+}
+
+/// Release 0.3.0 left shares in the same state if their owner lacked access during the move.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_share_that_knows_only_a_former_home_stays_ended_until_it_is_resumed() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    let Office { node, ana, bob } = &office;
+    let admin = node.admin().await;
+    office.show_all_homes().await;
+    office.permit(&admin.login, "homes", "rw").await;
+    assert_eq!(office.send(bob, "MKCOL", "/dav/personal-files/own").await.status, 201);
+    let cell = office.cell(&[(&bob.id, "r")]).await;
+    let [home, away] = [ana, bob].map(|who| format!("homes/{}/plans", who.id));
+    office.move_as(&admin, &home, &away).await;
+    office.spread_home("ana").await;
+    office.move_as(&admin, &away, &home).await;
+    office.spread_home("ana").await;
+    assert_eq!(office.on_plan(bob, "GET", &cell).await, 404);
+
+    let card = office.call("GET", &card_path(&cell), Value::Null).await;
+    assert_eq!(column(&card["Resumable"], "/Path"), [PLANS]);
+    office.call("POST", RESUME, json!({"Uuid": cell.uuid})).await;
+    assert_eq!(office.on_plan(bob, "GET", &cell).await, 200);
+
+    let options = json!({"matches": "^plan.txt$"}).to_string();
+    let link = office.link(PLAN, json!({})).await;
+    let rule = json!({
+        "effect": "deny", "subjects": ["user:ana"], "resources": ["acl"], "actions": ["read"],
+        "conditions": {"NodeMetaName": {"type": "StringMatchCondition", "jsonOptions": options}},
+    });
+    let policy = json!({"Uuid": "names", "ResourceGroup": "acl", "Policies": [rule]});
+    office.administer("PUT", "/a/policy", policy).await;
+    assert_eq!(node.status_as(ana, "POST", RESUME, json!({"Uuid": link.uuid})).await, 409);
+    worker.stop().await;
+    office.close().await;
+}
