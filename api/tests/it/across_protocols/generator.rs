@@ -51,13 +51,13 @@ const EDITORS_FROM: u64 = 20_000;
 const HOME_MOVES_FROM: u64 = 40_000;
 /// These seeds are about moves between parts.
 const MOVES: Range<u64> = 50_000..60_000;
-/// So is every seventh seed from this one on, which includes those that are taken from the clock.
+/// So is every eleventh seed from this one on, which includes those that are taken from the clock.
 const SOME_MOVES_FROM: u64 = 1_000_000;
 
 /// Returns about `count` steps, or more.
 pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
     let mut dice = Dice(seed);
-    if MOVES.contains(&seed) || (seed >= SOME_MOVES_FROM && seed.is_multiple_of(7)) {
+    if MOVES.contains(&seed) || (seed >= SOME_MOVES_FROM && seed.is_multiple_of(11)) {
         return moves::draw(&mut dice);
     }
     if seed >= ACCIDENTS_FROM && seed % 5 < 2 {

@@ -2,6 +2,7 @@
 //! covers the usual steps, and these tests those that it cannot draw.
 
 use serde_json::{Value, json};
+use skep_placement::ids::RecordId;
 
 use crate::people_fixtures::{Person, column};
 use crate::shares::TestShare;
@@ -26,6 +27,12 @@ impl Office {
         let headers = [("authorization", bearer.as_str()), ("destination", target.as_str())];
         let moved = self.node.visit("MOVE", &format!("/dav/{from}"), &headers, "").await;
         assert!(moved.status.is_success(), "{}", moved.text());
+    }
+
+    /// Gives Bob a new session, after the clock has skipped the end of his last one.
+    async fn signed_in_again(mut self) -> Self {
+        self.bob.token = self.node.session_of("bob").await;
+        self
     }
 
     /// Counts the versions of a file that Bob sees in a cell.
@@ -102,6 +109,39 @@ async fn a_rule_on_paths_hides_only_the_past_of_a_folder_that_has_moved() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_time_outside_a_granted_folder_stays_hidden() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    let Office { node, ana, bob } = &office;
+    let admin = node.admin().await;
+    office.show_all_homes().await;
+    office.permit(&admin.login, "homes", "rw").await;
+    let [outside, granted] = ["plans", "granted"].map(|name| format!("homes/{}/{name}", ana.id));
+    office.write("personal-files/granted/file", "text").await;
+    let folder = office.uuid("personal-files/granted").await;
+    let homes = node.metadata.system_stale().workspace_by_slug("homes");
+    let homes = RecordId::try_from(&homes.ok().flatten().expect("a workspace").id[..]);
+    let row = json!({
+        "RoleID": ana.id, "WorkspaceID": homes.expect("an id").to_string(), "NodeID": folder,
+        "Action": {"Name": "read", "Value": "1"},
+    });
+    office.administer("PUT", "/a/acl", row).await;
+    let inside = format!("{granted}/plans");
+    office.move_as(&admin, &outside, &inside).await;
+    let cell = node.create_cell(&ana.token, "Plans", &[&inside], &[(&bob.id, "r")]).await;
+    office.move_as(&admin, &inside, &outside).await;
+    office.save(PLAN, "redacted").await;
+    office.move_as(&admin, &outside, &inside).await;
+    assert_eq!(office.versions_for_bob(&cell, "plan.txt").await, 1);
+    node.skip_seconds(3_601).await;
+    office.spread_home("ana").await;
+    let office = office.signed_in_again().await;
+    assert_eq!(office.versions_for_bob(&cell, "plan.txt").await, 1);
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_namesake_of_the_shared_folder_stays_outside() {
     let office = Office::grown().await;
     let worker = office.node.start_worker();
@@ -118,8 +158,7 @@ async fn a_namesake_of_the_shared_folder_stays_outside() {
     assert_eq!(office.versions_for_bob(&cell, "new.txt").await, 1);
     office.node.skip_seconds(3_601).await;
     office.spread_home("ana").await;
-    let bob = Person { token: office.node.session_of("bob").await, ..office.bob.clone() };
-    let office = Office { bob, ..office };
+    let office = office.signed_in_again().await;
     assert_eq!(office.versions_for_bob(&cell, "new.txt").await, 1);
     worker.stop().await;
     office.close().await;
