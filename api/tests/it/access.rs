@@ -15,6 +15,7 @@ mod banned_past;
 mod bins;
 mod browsing;
 mod canary;
+mod closed_names;
 mod consent;
 mod copied_notes;
 mod deleted;

@@ -2,7 +2,7 @@ import { button, folderWith } from './support/files';
 import { expect, signIn, test } from './support/fixture';
 import { chooseAction, fill, pick, press, submit } from './support/steps';
 
-test('a blocked file gets a warning, and its path can be closed @long', async ({ page, admin }) => {
+test('the path of a blocked file can be closed @long', async ({ page, admin }) => {
   const ben = await admin.createUser('Ben');
   const folder = await folderWith(admin, { 'pay (1).txt': 'old', 'pay (1).txt2': 'open' });
   const Path = `${folder}/pay (1).txt`;
@@ -12,7 +12,6 @@ test('a blocked file gets a warning, and its path can be closed @long', async ({
   await pick(page, ben.name);
   await page.getByLabel('Access', { exact: true }).selectOption('deny');
   await fill(page, { 'Only in this folder': Path });
-  await expect(page.getByRole('dialog')).toContainText('This is a single file');
   await submit(page, 'Save access');
 
   const entries = page.getByRole('listitem').filter({ hasText: Path });
@@ -32,4 +31,29 @@ test('a blocked file gets a warning, and its path can be closed @long', async ({
   await press(entries, 'Open this path again');
   await submit(page, 'Open path');
   expect(String(await ben.get(Path))).toBe('new');
+});
+
+test('the block of a deleted file is listed with its path @long', async ({ page, admin }) => {
+  const ben = await admin.createUser('Ben');
+  const Path = `${await folderWith(admin, { 'pay.txt': 'old' })}/pay.txt`;
+  await signIn(page, admin, '/admin/workspaces');
+  await chooseAction(page, 'Common Files', 'Access');
+  await press(page, 'Set access');
+  await pick(page, ben.name);
+  await page.getByLabel('Access', { exact: true }).selectOption('deny');
+  await fill(page, { 'Only in this folder': Path });
+  await submit(page, 'Save access');
+  await admin.call('POST', '/a/tree/delete', { Nodes: [{ Path }], RemovePermanently: true });
+  await admin.put(Path, 'new');
+  expect((await ben.send('GET', `/dav/${Path}`)).status).toBe(404);
+  await admin.call('POST', '/a/tree/delete', { Nodes: [{ Path }], RemovePermanently: true });
+
+  await page.goto('/admin/workspaces');
+  await chooseAction(page, 'Common Files', 'Access');
+  const entry = page.getByRole('listitem').filter({ hasText: Path });
+  await expect(entry).toContainText('also applies to new items with this path');
+  await press(entry, 'Remove this entry');
+  await submit(page, 'Remove entry');
+  await admin.put(Path, 'open');
+  expect(String(await ben.get(Path))).toBe('open');
 });

@@ -6,12 +6,12 @@ use super::Office;
 use crate::people_fixtures::Person;
 
 impl Office {
-    async fn close_to_bob(&self, path: &str) {
+    pub(super) async fn close_to_bob(&self, path: &str) {
         self.set(&self.bob.id, "deny", &format!("common-files/{path}")).await;
     }
 
     /// Deletes a user's rows by the id of the entry at a path, and checks the status.
-    async fn lift_rows(&self, who: &Person, path: &str, status: u16) {
+    pub(super) async fn lift_rows(&self, who: &Person, path: &str, status: u16) {
         let id = self.id(&format!("common-files/{path}")).await;
         let row = json!({"RoleID": who.id, "NodeID": id});
         let answer = self.node.rest(&self.admin.token, "POST", "/a/acl/bulk/delete", &row).await;

@@ -7,6 +7,7 @@
 //! - A share gives only the contents that were current in it.
 //! - What was given stays given, except while the user is suspended or lacks that workspace.
 
+mod closed_names;
 mod leaving;
 mod returns;
 
@@ -83,6 +84,8 @@ pub(super) struct Oracle {
     items: BTreeMap<Place, Item>,
     /// The item that was last deleted at each place.
     deleted: BTreeMap<Place, Item>,
+    /// The users to whom the last denied item that was deleted at each place was denied.
+    closed: BTreeMap<Place, BTreeSet<User>>,
     /// The item that each entry would be if it came back, by its id.
     remembered: BTreeMap<String, Item>,
     /// The users to whom a policy closes [`BANNED_NAME`].
@@ -134,6 +137,7 @@ impl Oracle {
 
     /// Moves a folder or a document. A document that lands on another one merges with it.
     pub(super) fn relocate(&mut self, from: &Place, to: &Place) {
+        self.forget_closed_below(from);
         let places = Vec::from_iter(self.items.keys().filter(|it| it.is_within(from)).cloned());
         for place in places {
             let source = self.items.remove(&place).unwrap_or_default();
@@ -146,6 +150,7 @@ impl Oracle {
 
     /// Forgets documents, so that neither a bin nor the past gives them to anybody new.
     pub(super) fn delete(&mut self, at: &Place) {
+        self.close_names(at);
         self.deleted.extend(self.items.extract_if(.., |place, _| place.is_within(at)));
     }
 

@@ -65,6 +65,33 @@ async fn existing_homes_stay_and_clients_see_no_parts() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_closed_name_moves_with_its_home() {
+    let office = Office::spread().await;
+    let _jobs = office.node.start_worker();
+    let Office { node, ana, bob, .. } = &office;
+    let cell = office.cell(&[(&bob.id, "r")]).await;
+    let stat = node.call_as(ana, "GET", &format!("/a/tree/stat/{PLAN}"), Value::Null).await;
+    let action = json!({"Name": "deny", "Value": "1"});
+    let row = json!({"RoleID": bob.id, "NodeID": stat["Node"]["Uuid"], "Action": action});
+    office.administer("PUT", "/a/acl", row).await;
+    assert_eq!(office.send(ana, "DELETE", &format!("/dav/{PLAN}")).await.status, 204);
+    node.skip_seconds(3_700).await;
+    let old_part = node.home_group(&ana.id);
+    let asked = json!({"Datasource": "personal", "Login": ana.login, "Again": true});
+    let plan = office.administer("POST", "/a/skep/spread/plan", asked).await;
+    let mut request = json!({"Login": ana.login, "To": plan["Moves"][0]["To"]});
+    while request["Job"] != "" {
+        let mut state = office.administer("POST", "/a/skep/spread/move", request.clone()).await;
+        request["Job"] = state["Job"].take();
+    }
+    assert_ne!(node.home_group(&ana.id), old_part);
+    assert_eq!(node.status_as(ana, "PUT", &format!("/dav/{PLAN}"), json!("new")).await, 201);
+    assert_eq!(office.on_plan(ana, "GET", &cell).await, 200);
+    assert_eq!(office.on_plan(bob, "GET", &cell).await, 404);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_denial_of_the_datasource_holds_in_every_part() {
     let office = Office::spread().await;
     let cell = office.cell(&[(&office.bob.id, "r")]).await;

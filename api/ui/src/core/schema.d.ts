@@ -14,6 +14,10 @@ export interface components {
             updated: string;
             url?: string;
         };
+        DeletedPath: {
+            NodeID: string;
+            Path: string;
+        };
         activityObject: {
             items: components["schemas"]["ActivityItem"][];
             totalItems: number;
@@ -767,6 +771,7 @@ export interface components {
         };
         restACLCollection: {
             ACLs: components["schemas"]["idmACL"][];
+            DeletedPaths?: components["schemas"]["DeletedPath"][] | null;
             Total: number;
         };
         restCell: components["schemas"]["skepShareCard"] & {

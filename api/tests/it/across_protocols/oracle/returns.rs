@@ -20,6 +20,7 @@ impl Oracle {
     /// Puts the items where their entries are. This gives nobody anything yet.
     pub(in crate::across_protocols) fn follow(&mut self, now: &Snapshot) {
         self.items.clear();
+        self.closed.clear();
         for (at, id) in now.ids.iter().filter(|(at, _)| !at.is_in_bin()) {
             self.items.extend(self.remembered.get(id).map(|item| (at.clone(), item.clone())));
         }

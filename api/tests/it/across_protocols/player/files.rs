@@ -36,6 +36,7 @@ impl Player<'_> {
     /// Records an acknowledged write, and lets the writer read it back.
     pub(super) async fn written(&mut self, by: Actor, at: Spot, content: Content) -> Played {
         self.oracle.write(&at.place(by.user), content);
+        self.inherit(by, at);
         let got = self.world.client(by).read(&self.world.path(at), &Selector::Current).await;
         Property::ReadBack.require(got == [content], || format!("{content:?} reads as {got:?}"))?;
         Ok(true)
@@ -101,6 +102,7 @@ impl Player<'_> {
             return self.written(by, to, content).await;
         }
         self.moved(&source, &target);
+        self.inherit(by, to);
         Ok(true)
     }
 

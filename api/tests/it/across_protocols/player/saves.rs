@@ -1,5 +1,7 @@
 //! The step in which a program saves a document.
 
+use skep_metadata::level::Level;
+
 use super::{Played, Player};
 use crate::across_protocols::checks::{Fault, Property, readers};
 use crate::across_protocols::oracle::Reader;
@@ -7,7 +9,7 @@ use crate::across_protocols::places::{Area, Place, Spot, View};
 use crate::across_protocols::protocols::Selector;
 use crate::across_protocols::recipes::Recipe;
 use crate::across_protocols::snapshot::Snapshot;
-use crate::across_protocols::steps::{Actor, Content};
+use crate::across_protocols::steps::{Actor, Content, User};
 
 impl Player<'_> {
     pub(super) async fn save(&mut self, by: Actor, at: Spot, recipe: Recipe) -> Played {
@@ -25,6 +27,9 @@ impl Player<'_> {
         };
         if !is_seamless {
             self.retention.delete(place.area, self.oracle.contents(&place));
+        }
+        if recipe == Recipe::Vim && self.has_lasting_denials() {
+            self.check_swap_file(by, at, old).await?;
         }
         let links = self.count_served(&[old]).await;
         let new = self.new_content();
@@ -45,6 +50,38 @@ impl Player<'_> {
             self.check_continued(&place, old).await?;
         }
         self.written(by, at, new).await
+    }
+
+    fn has_lasting_denials(&self) -> bool {
+        self.world.node.metadata.level() >= Level::FIVE
+    }
+
+    /// Tells the oracle of the item that this step has put at a free place, and of its new folder.
+    pub(super) fn inherit(&mut self, by: Actor, at: Spot) {
+        let owner = if at.view == View::Cell { self.oracle.holder(User::Ana) } else { by.user };
+        for spot in [Spot { name: at.name.top(), ..at }, at] {
+            let place = spot.place(by.user);
+            if self.has_lasting_denials() && !self.now().ids.contains_key(&place) {
+                self.oracle.inherit(&place, &[by.user, owner]);
+            }
+        }
+    }
+
+    /// Writes a document's text into a swap file for a moment, which its denials must cover.
+    async fn check_swap_file(&self, by: Actor, at: Spot, text: Content) -> Result<(), Fault> {
+        let place = at.place(by.user);
+        let document = self.world.path(at);
+        let (folder, name) = document.rsplit_once('/').expect("a file is in a workspace");
+        let path = format!("{folder}/.{name}.swp");
+        let editor = self.world.client(by);
+        if !by.via.is_webdav() || !editor.put(&path, &text.text()).await {
+            return Ok(());
+        }
+        for user in self.oracle.denied_at(&place) {
+            let got = self.world.client(Actor { user, ..by }).read(&path, &Selector::Current).await;
+            Property::Readers.require(got.is_empty(), || format!("{user:?} reads {path}"))?;
+        }
+        Property::Save.require(editor.delete(&path).await, || format!("{path} stays"))
     }
 
     /// Writes the first version of a draft in the document's datasource, and returns its path. That

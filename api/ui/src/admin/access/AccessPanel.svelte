@@ -46,8 +46,12 @@
       },
       { Actions: [{ Name: 'deny' }] },
     ];
-    const { ACLs } = await query<Schema<'restACLCollection'>>('/a/acl', { Queries }, { signal });
-    return groups(ACLs, (row) => [row.WorkspaceID, row.RoleID, isInner(row) && row.NodeID]);
+    const wanted = { Queries, WithDeletedPaths: true };
+    const found = await query<Schema<'restACLCollection'>>('/a/acl', wanted, { signal });
+    return {
+      list: groups(found.ACLs, (row) => [row.WorkspaceID, row.RoleID, isInner(row) && row.NodeID]),
+      deleted: Map.groupBy(found.DeletedPaths ?? [], (it) => it.NodeID),
+    };
   });
 
   const policies = liveResource(listGrantPolicies);
@@ -89,7 +93,7 @@
     </button>
   </div>
   <Loaded resource={grants}>
-    {#snippet children(list)}
+    {#snippet children({ list, deleted })}
       <ul class="people">
         {#each list as rows (rows[0].ID)}
           {const [row] = $derived(rows)}
@@ -106,6 +110,7 @@
                   <span class="detail">
                     {accessOf(part)}: {#if name}<bdi>{name}</bdi>{:else}<ItemPath
                         id={part[0].NodeID}
+                        deletedFrom={deleted.get(part[0].NodeID)?.map((it) => it.Path)}
                       />{/if}
                   </span>
                 {/each}

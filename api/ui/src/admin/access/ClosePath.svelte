@@ -6,7 +6,6 @@
   import type { Schema } from '../../core/schema';
   import { isWithin } from '../../files/item';
   import { t } from '../../language/language';
-  import FileWarning from '../FileWarning.svelte';
   import ChangeDialog from '../ChangeDialog.svelte';
   import type { PolicyGroup, Rule } from '../policies/rules';
   import { appliesEverywhere, closingRule, groupOf, isStored } from './closed-paths';
@@ -49,7 +48,6 @@
 
 {#if rule}
   <span class="offer">
-    <FileWarning path={rule.description} />
     {#if !isStored(rule, closed)}<button class="btn btn-s" onclick={() => close(rule)}>
         {t`Also close this path`}
       </button>{/if}

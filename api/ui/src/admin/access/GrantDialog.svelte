@@ -11,7 +11,6 @@
   import SelectField from '../../ui/SelectField.svelte';
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
-  import FileWarning from '../FileWarning.svelte';
   import { listGrantPolicies } from '../policies/rules';
   import { ACCESS, type Workspace } from './workspaces';
 
@@ -83,7 +82,6 @@
     hint={folder.error ? messageOf(folder.error) : pathHint}
     bind:value={path}
   />
-  {#if path && (access !== 'rw' || policy)}<FileWarning {path} />{/if}
   {#if canLimit}<SelectField
       label={t`Limit by a policy`}
       hint={t`It limits all their entries in this workspace, but not access through other groups or roles.`}

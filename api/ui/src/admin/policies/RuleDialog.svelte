@@ -15,7 +15,6 @@
   import PathField from '../../ui/PathField.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
-  import FileWarning from '../FileWarning.svelte';
   import ConditionFields from './ConditionFields.svelte';
   import { FILE_ACTIONS, ON_GRANTS, type Draft } from './rules';
 
@@ -87,7 +86,6 @@
         : t`Leave it empty to keep the present folder.`}
       bind:value={path}
     />
-    {#if path && rule.effect === 'deny'}<FileWarning {path} />{/if}
   {:else}<SelectField
       label={t`Effect`}
       options={{ deny: t`Block`, allow: t`Allow` }}

@@ -1,0 +1,29 @@
+//! The denials of a deleted item bind whatever one of its editors puts at its place, however late.
+
+use super::Oracle;
+use crate::across_protocols::places::Place;
+use crate::across_protocols::steps::User;
+
+impl Oracle {
+    /// Notes the denials at and below a place that is being deleted.
+    pub(super) fn close_names(&mut self, at: &Place) {
+        for (place, item) in &self.items {
+            if place.is_within(at) && !item.denied.is_empty() {
+                self.closed.insert(place.clone(), item.denied.clone());
+            }
+        }
+    }
+
+    /// Gives up the names in a folder that moves, which only loosens the upper bound.
+    pub(super) fn forget_closed_below(&mut self, folder: &Place) {
+        self.closed.retain(|place, _| place == folder || !place.is_within(folder));
+    }
+
+    /// Passes denials to the new item at a place, if `editors` could all have edited the old one.
+    pub(in crate::across_protocols) fn inherit(&mut self, at: &Place, editors: &[User]) {
+        let denied = self.closed.get(at).cloned().unwrap_or_default();
+        if !denied.is_empty() && !editors.iter().any(|it| denied.contains(it)) {
+            self.item(at).denied.extend(denied);
+        }
+    }
+}
