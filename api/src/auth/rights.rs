@@ -10,6 +10,7 @@
 //! command, and the datasource's Raft group enforces it.
 
 mod action;
+mod past;
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -259,6 +260,9 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         command.rights_index = clearance.index;
         command.rights_revision = if self.who.is_operator() { 0 } else { clearance.revision };
         command.reach = clearance.reach.map(Arc::unwrap_or_clone);
+        if past::names_version(command) || self.is_deleted_in_inner_bin() {
+            command.reach = self.with_past(view, command.reach.take())?;
+        }
         Ok(())
     }
 
@@ -271,7 +275,8 @@ impl<A: Action, S: Subject> Authorized<A, S> {
     ) -> Result<Option<Reach>, Failure> {
         let clearance = self.decide_again(view, now_micros)?;
         clearance.refuse_moving()?;
-        Ok(clearance.reach.map(Arc::unwrap_or_clone))
+        let reach = clearance.reach.map(Arc::unwrap_or_clone);
+        if self.is_deleted_in_inner_bin() { self.with_past(view, reach) } else { Ok(reach) }
     }
 
     /// Fails if the subject's group may no longer hold its home, which would then look deleted.

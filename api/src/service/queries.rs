@@ -3,19 +3,23 @@
 //! Invariant: every answer is filtered by the caller's *reach* (the rights in each folder), and
 //! that reach is at least as recent as the data in the answer.
 
+mod past_use;
+
 use std::pin::pin;
 
 use futures_util::FutureExt;
 use skep_admission::out_of_line;
 use skep_metadata::state::rights;
-use skep_metadata::wire::meta::v1::{Answer, answer, query};
+use skep_metadata::wire::meta::v1::{Answer, Query, answer, query};
 use skep_placement::ids::GroupId;
 use tokio::time::Instant;
 
+use self::past_use::PastUse;
 use super::Service;
 use crate::auth::rights::{Action, Authorized, Subject};
 use crate::error_code::Failure;
 use crate::request::context::RequestContext;
+use crate::request::read_ids;
 use crate::service::files::tree::{StatRequest, absent_or_fault};
 use crate::service::paths::place::Place;
 
@@ -69,11 +73,47 @@ impl Service {
         question: PlaceQuestion<'_>,
         deadline: Instant,
     ) -> Result<Answer, Failure> {
-        let (place, group) = (proof.subject(), proof.subject().group());
-        if place.is_above_spaces() {
-            return self.query_parts(place, proof.query(question(place)), deadline).boxed().await;
+        let place = proof.subject();
+        let what = question(place);
+        let past = PastUse::of(&what, place);
+        if past != PastUse::Certain {
+            let answer = self.query_at(place, proof.query(what), deadline).await?;
+            if !past.is_in(&answer, place) {
+                return Ok(answer);
+            }
         }
-        Ok(self.metadata().query(group, proof.query(question(place)), deadline).await?)
+        self.query_with_past(proof, question, deadline).boxed().await
+    }
+
+    /// Asks with all of the caller's workspaces, until those rights are as recent as the answer.
+    async fn query_with_past<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        question: PlaceQuestion<'_>,
+        deadline: Instant,
+    ) -> Result<Answer, Failure> {
+        loop {
+            let view = self.metadata().system(deadline).await?;
+            let mut query = proof.query(question(proof.subject()));
+            query.reach = proof.with_past(&view, query.reach.take())?;
+            let answer = self.query_at(proof.subject(), query, deadline).await?;
+            if answer.rights_index <= view.index()? {
+                return Ok(answer);
+            }
+            read_ids::forget();
+        }
+    }
+
+    async fn query_at(
+        &self,
+        place: &Place,
+        query: Query,
+        deadline: Instant,
+    ) -> Result<Answer, Failure> {
+        if place.is_above_spaces() {
+            return self.query_parts(place, query, deadline).boxed().await;
+        }
+        Ok(self.metadata().query(place.group(), query, deadline).await?)
     }
 
     /// Like [`Service::query`], but fails if the entry is missing or hidden.

@@ -51,7 +51,9 @@ use crate::state::{GroupKind, idempotent, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::answer::What as Found;
 use crate::wire::meta::v1::query::What;
-use crate::wire::meta::v1::{Absence, Answer, ChunkQuery, Entry, EntryPath, Query, StatQuery};
+use crate::wire::meta::v1::{
+    Absence, Answer, ChunkQuery, Entry, EntryPath, ListQuery, Query, StatQuery,
+};
 
 /// Answers a query.
 ///
@@ -89,16 +91,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
     match &query.what {
         None => Ok(absent(0)),
         Some(What::Stat(query)) => stat(sight, query),
-        Some(What::List(query)) => {
-            let mut found = list::list(sight, query)?;
-            if let Found::List(page) = &mut found
-                && query.with_author
-                && query.at == 0
-            {
-                page.entries.iter_mut().try_for_each(|shown| entry::add_author(state, shown))?;
-            }
-            Ok(found)
-        }
+        Some(What::List(query)) => list_with_authors(sight, query),
         Some(What::Versions(query)) => versions::versions(sight, query),
         Some(What::Content(query)) => content::content(sight, query),
         Some(What::Totals(_)) => {
@@ -153,9 +146,21 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Allowance(_)) => allowance::answer(state).map(Found::Allowance),
         Some(What::DueScans(wanted)) => scanning::due(state, wanted).map(Found::DueScans),
         Some(What::Infected(_)) => scanning::infected(state).map(Found::Infected),
+        Some(What::Periods(entry)) => periods(sight, entry),
         Some(What::Meta(query)) => meta::meta(sight, query),
         Some(What::Locks(query)) => locks::locks(sight, query),
     }
+}
+
+fn list_with_authors(sight: &Sight<'_>, query: &ListQuery) -> Result<Found, StateError> {
+    let mut found = list::list(sight, query)?;
+    if let Found::List(page) = &mut found
+        && query.with_author
+        && query.at == 0
+    {
+        page.entries.iter_mut().try_for_each(|shown| entry::add_author(sight.state, shown))?;
+    }
+    Ok(found)
 }
 
 fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
@@ -219,6 +224,11 @@ fn deepest_folder(
         }
         Lookup::NoBase | Lookup::NotAFolder { .. } => None,
     })
+}
+
+fn periods(sight: &Sight<'_>, entry: &[u8]) -> Result<Found, StateError> {
+    let Ok(entry) = EntryId::try_from(entry) else { return Ok(absent(0)) };
+    sight.periods_of(entry).map(Found::Periods)
 }
 
 fn receipt(state: &dyn ReadState, key: &[u8]) -> Result<Found, StateError> {

@@ -13,7 +13,7 @@ use skep_metadata::state::people::label_of;
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::people_command::What;
 use skep_metadata::wire::meta::v1::{
-    DeleteMessage, MessageRecord, MessagesQuery, PeopleAnswer, PostMessage, ReadRoom,
+    DeleteMessage, MessageRecord, MessagesQuery, PastPeriods, PeopleAnswer, PostMessage, ReadRoom,
     WorkspaceScope, people_query,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
@@ -37,6 +37,8 @@ pub(crate) struct OpenRoom {
     place: Place,
     /// The stamp before which messages are hidden from the caller.
     since: u64,
+    /// The further times that are hidden, if the room's entry has moved.
+    periods: PastPeriods,
 }
 
 /// A message to post.
@@ -73,12 +75,19 @@ impl OpenRoom {
         if !may_read_an_item(caller, &place).await? {
             return Err(no_room());
         }
-        Ok(Self { room: Room::Cell(id), datasource, place, since: 0 })
+        Ok(Self {
+            room: Room::Cell(id),
+            datasource,
+            place,
+            since: 0,
+            periods: PastPeriods::default(),
+        })
     }
 
     fn of_entry(found: ReadableEntry) -> Self {
         let (datasource, since) = (found.place.datasource(), found.since());
-        Self { room: Room::Entry(found.id), datasource, place: found.place, since }
+        let ReadableEntry { id, place, periods, .. } = found;
+        Self { room: Room::Entry(id), datasource, place, since, periods }
     }
 
     async fn reopen(&self, caller: &Caller) -> Result<Self, Failure> {
@@ -160,13 +169,14 @@ impl OpenRoom {
     ) -> Result<PeopleAnswer, Failure> {
         let after = query.after.map(|after| after.max(self.since));
         let (room, reader) = (Some(self.room.into()), id_bytes(caller.user().0));
-        let query = MessagesQuery { room, after, before: query.before, reader };
+        let periods = Some(self.periods.clone()).filter(|it| !it.periods.is_empty());
+        let query = MessagesQuery { room, after, before: query.before, reader, periods };
         let what = people_query::What::Messages(query);
         let mut page = caller.service().query_people(self.datasource, what).await?;
         *caller = caller.refreshed(&caller.context().continued()).await?;
-        let since = self.reopen(caller).await?.since;
-        let is_shown = |message: &MessageRecord| message.stamp > since;
-        if since > self.since && !page.messages.iter().all(is_shown) {
+        let Self { since, periods, .. } = self.reopen(caller).await?;
+        let is_shown = |it: &MessageRecord| it.stamp > since && periods.shows(it.stamp);
+        if (since > self.since || periods != self.periods) && !page.messages.iter().all(is_shown) {
             // The caller is now allowed less of the history than when the room was opened, so fail
             // and make the client open the room again.
             return Err(no_room());

@@ -138,7 +138,7 @@ impl NoticeReader<'_> {
             // which nothing can be hidden from this reader.
             let found =
                 found.filter(|it| it.hides_nothing || notice.kind() != NoticeKind::DeletedIn);
-            let Some(found) = found.filter(|it| notice.stamp >= it.since()) else {
+            let Some(found) = found.filter(|it| it.shows_activity(notice.stamp)) else {
                 return Ok(None);
             };
             match notice.kind() {

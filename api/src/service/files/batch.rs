@@ -149,6 +149,13 @@ impl Step {
         }
     }
 
+    /// Returns the reasons why the step's reaches may need the caller's other workspaces.
+    fn uses_of_past(&self) -> [bool; 3] {
+        let is_deleted = |place: &Place| place.depth_in_inner_bin() > Some(0);
+        let is_revert = matches!(self, Step::UseVersion { .. });
+        [is_revert, is_deleted(self.place()), is_deleted(self.final_place())]
+    }
+
     /// Authorizes the step again against `view`, and returns the resulting reaches (the caller's
     /// rights in each folder).
     fn reaches(&self, view: &SystemView, now_micros: u64) -> Result<StepReach, Failure> {
@@ -156,9 +163,8 @@ impl Step {
             Step::CreateFolder { at, .. } | Step::Delete { at, .. } | Step::SetMeta { at, .. } => {
                 at.reach_in(view, now_micros)?
             }
-            Step::PutFile { at, .. } | Step::UseVersion { at, .. } => {
-                at.reach_in(view, now_micros)?
-            }
+            Step::PutFile { at, .. } => at.reach_in(view, now_micros)?,
+            Step::UseVersion { at, .. } => at.with_past(view, at.reach_in(view, now_micros)?)?,
             Step::Move { to, .. } => to.reach_in(view, now_micros)?,
             Step::SetOwnMeta { at, .. } => at.reach_in(view, now_micros)?,
         };
@@ -265,7 +271,7 @@ impl Service {
         let mut groups: BTreeMap<_, (usize, Vec<u32>)> = BTreeMap::new();
         for (number, (index, step)) in (0..).zip(steps.iter().enumerate()) {
             groups
-                .entry(step.authorization_key())
+                .entry((step.authorization_key(), step.uses_of_past()))
                 .or_insert_with(|| (index, Vec::new()))
                 .1
                 .push(number);

@@ -2,6 +2,7 @@
 //! results ignore all rights, so they must not reach a user.
 
 use bytes::Bytes;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     Actor, Attachments, AttachmentsPage, AttachmentsQuery, Entry, EntryPath, Query, StatQuery,
     TreeCommand, WalkPage, WalkQuery, answer, command, query, tree_command,
@@ -55,10 +56,19 @@ impl<'a> Unrestricted<'a> {
         self,
         wanted: AttachmentsQuery,
     ) -> Result<AttachmentsPage, Failure> {
-        match self.ask(query::What::Attachments(wanted)).await? {
-            Some(answer::What::Attachments(page)) => Ok(page),
-            _ => required(None, "attachments"),
+        let found = self.ask(query::What::Attachments(wanted)).await?;
+        let Some(answer::What::Attachments(mut page)) = found else {
+            return required(None, "attachments");
+        };
+        for found in &mut page.found {
+            if self.service.metadata().level() < Level::FIVE {
+                found.stays.clear();
+            }
+            for stay in found.stays.iter_mut().filter(|stay| stay.datasource == 0) {
+                stay.datasource = self.datasource.0;
+            }
         }
+        Ok(page)
     }
 
     /// Returns an entry's attachments without their rows. They are empty if the entry is gone.

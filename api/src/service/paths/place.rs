@@ -369,6 +369,13 @@ impl Place {
         self.below().first().is_some_and(|name| name == RECYCLE_BIN)
     }
 
+    /// Returns the number of names below the first recycle bin that is not the workspace's own.
+    /// Such a bin moves with its folder.
+    pub(crate) fn depth_in_inner_bin(&self) -> Option<usize> {
+        let inner = self.below().get(1..)?;
+        inner.iter().rev().rposition(|name| name.starts_with(RECYCLE_BIN))
+    }
+
     /// Returns the datasource that stores the place or, if that is spread, its part.
     ///
     /// Public: it is a pure function.

@@ -10,6 +10,7 @@ use crate::keys::{
 };
 use crate::state::access::reach::former_places;
 use crate::state::files::{closed_name, path};
+use crate::state::past::stays::Itinerary;
 use crate::state::people::record_bytes;
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
@@ -42,7 +43,9 @@ pub(super) fn page(
             && let Some(located) = path::locate(state, entry)?
         {
             found.places = former_places::for_successor(state, &located, stamp)?;
+            found.stays = Itinerary::of(state, entry)?.leaving_at(stamp);
             bytes += found.places.iter().map(Message::encoded_len).sum::<usize>();
+            bytes += found.stays.iter().map(Message::encoded_len).sum::<usize>();
             found.shares_ended_at =
                 read::get(state, &ByIdKey { entry })?.unwrap_or_default().shares_ended_at;
             page.found.push(found);

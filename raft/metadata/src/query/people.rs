@@ -85,23 +85,28 @@ fn messages(state: &dyn ReadState, query: &MessagesQuery) -> Result<PeopleAnswer
         answer.read_until = read::get(state, &ReadMarkKey { room, user })?.unwrap_or(0);
     }
     let most = limits::MESSAGES_PAGE + 1;
+    let is_shown = |stamp: Stamp| query.periods.as_ref().is_none_or(|it| it.shows(stamp.0));
     if let Some(stamp) = query.after.map(Stamp) {
-        for row in read::rows_after(state, &[&room], &MessageKey { room, stamp }).take(most) {
+        let rows = read::rows_after(state, &[&room], &MessageKey { room, stamp });
+        let rows = rows.filter(|row| !row.as_ref().is_ok_and(|(key, _)| !is_shown(key.stamp)));
+        for row in rows.take(most) {
             answer.messages.push(row?.1);
         }
         let after = DeletedMessageKey { room, stamp };
-        for row in read::rows_after(state, &[&room], &after).take(most) {
+        let rows = read::rows_after(state, &[&room], &after);
+        let rows = rows.filter(|row| !row.as_ref().is_ok_and(|(key, _)| !is_shown(key.stamp)));
+        for row in rows.take(most) {
             answer.messages.push(row?.1);
         }
         answer.messages.sort_by_key(|message| message.stamp);
     } else {
         let before = MessageKey { room, stamp: Stamp(query.before) };
-        for row in read::rows_before(state, &before).take(most) {
+        for row in read::rows_before(state, &before) {
             let (key, message) = row?;
-            if key.room != room {
+            if key.room != room || answer.messages.len() == most {
                 break;
             }
-            answer.messages.push(message);
+            answer.messages.extend(is_shown(key.stamp).then_some(message));
         }
     }
     answer.more = answer.messages.len() > limits::MESSAGES_PAGE;

@@ -35,10 +35,14 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
     });
     let rows = rows.filter(|row| !row.as_ref().is_ok_and(|version| sight.hides_draft(version)));
     let mut versions = Vec::new();
+    let moved = sight.moved_past(located.entry)?;
     for version in rows {
         let version = version?;
-        if !sight.shows_version(located.entry, &version)? {
-            break;
+        match &moved {
+            // An older one may have ended in another place.
+            Some(past) if !past.shows_version(&version)? => continue,
+            None if !sight.shows_version(located.entry, &version)? => break,
+            Some(_) | None => {}
         }
         if !sight.hides_by_rule(&located, &version)? {
             versions.push(version);

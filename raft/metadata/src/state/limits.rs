@@ -371,6 +371,14 @@ pub const ROLES_PER_USER_MAX: usize = 64;
 pub(crate) const TEAMS_OF_ONE_OWNER_MAX: usize = ROLES_PER_USER_MAX / 2;
 /// The maximum size of the folder ids in an entry's list of former locations.
 pub(crate) const FORMER_PLACES_BYTES_MAX: usize = 1_024;
+/// The maximum size of the stays in an entry's record, beyond which the oldest are merged.
+pub(crate) const STAYS_BYTES_MAX: usize = 4_096;
+/// The maximum number of merged stays in an entry's record.
+pub(crate) const MERGED_STAYS_MAX: usize = 8;
+/// The maximum number of folders that a merged stay names.
+pub(crate) const MERGED_STAY_FOLDERS_MAX: usize = 8;
+/// The size of a caller's roots beyond which no further cell counts for the past of moved entries.
+pub(crate) const PAST_ROOTS_BYTES_MAX: usize = 256 << 10;
 /// The maximum number of users who are given one role or added to one team.
 pub const ROLE_MEMBERS_MAX: usize = 10_000;
 /// The maximum number of connectors.

@@ -7,5 +7,6 @@ pub(crate) mod feed;
 pub(crate) mod hidden_version;
 pub(crate) mod history;
 pub(crate) mod last_place;
+pub(crate) mod stays;
 pub(crate) mod version_number;
 pub(crate) mod version_window;

@@ -21,6 +21,7 @@ pub(crate) mod lasting;
 mod layers;
 mod objects;
 mod own_layer;
+mod past_roots;
 mod pattern;
 mod public_bucket;
 mod scopes;
@@ -42,6 +43,7 @@ pub use files::{
     restricts_any, rights_in, rights_on, workspaces_of,
 };
 pub use heir::{Obstacle, Prospect, Succession, Surroundings};
+pub use past_roots::past_roots;
 pub use scopes::scoped_ids;
 pub use who_may::{Holder, HolderLine, Holders, who_may};
 

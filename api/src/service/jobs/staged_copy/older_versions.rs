@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use skep_metadata::wire::meta::v1::{
-    CarriedVersion, ContentQuery, Entry, EntryPath, VersionPage, VersionRecord, VersionsQuery,
-    answer, query,
+    Attachments, CarriedVersion, ContentQuery, Entry, EntryPath, VersionPage, VersionRecord,
+    VersionsQuery, answer, query,
 };
 
 use super::StagedCopy;
@@ -24,8 +24,8 @@ impl StagedCopy<'_> {
         names: &[String],
         file: &Entry,
     ) -> Result<(), Failure> {
-        let places = self.source_side().past_of(&file.entry).await?.places;
-        let carried = CarriedVersion { record: None, is_older: true, places };
+        let Attachments { places, stays, .. } = self.source_side().past_of(&file.entry).await?;
+        let carried = CarriedVersion { record: None, is_older: true, places, stays };
         let mut before = file.version_number;
         loop {
             let staged = versions(self.target_side(), self.built_path(names), before).await?;

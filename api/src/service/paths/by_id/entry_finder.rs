@@ -1,7 +1,8 @@
 //! Finds entries by id for comments and activities, which need to know how much of an entry's
 //! history the caller may see.
 
-use skep_metadata::wire::meta::v1::Entry;
+use skep_metadata::level::Level;
+use skep_metadata::wire::meta::v1::{Entry, PastPeriods, answer, query};
 use skep_placement::ids::{DatasourceId, EntryId};
 
 use super::{VisibleRoot, below_root, place_of_uuid, roots};
@@ -21,6 +22,8 @@ pub(crate) struct ReadableEntry {
     pub place: Place,
     /// True if nothing in that workspace can be hidden from the caller.
     pub hides_nothing: bool,
+    /// The times of its past that the caller may see. There are none if it has never moved.
+    pub periods: PastPeriods,
 }
 
 impl ReadableEntry {
@@ -38,17 +41,42 @@ impl ReadableEntry {
 
     /// Returns the stamp before which everything about the entry is hidden from the caller.
     pub(crate) fn since(&self) -> u64 {
-        self.place.root_record().shared_at.max(self.entry.visible_since)
+        let of_share = self.place.root_record().shared_at.max(self.entry.visible_since);
+        if self.periods.periods.is_empty() { of_share } else { 0 }
+    }
+
+    /// Returns true if the caller may see an activity. A move counts at the place that it led to.
+    pub(crate) fn shows_activity(&self, stamp: u64) -> bool {
+        stamp >= self.since() && self.periods.shows(stamp.saturating_add(1))
     }
 
     async fn at(caller: &Caller, place: Place) -> Result<Option<Self>, Failure> {
         let proof = caller.authorize::<ReadTree, _>(place.clone())?;
         let (hides_nothing, context) = (proof.reach().is_none(), caller.context().continued());
         let found = caller.service().stat(proof, StatRequest::default(), &context).await;
-        Ok(if_allowed(found)?.and_then(|entry| {
-            let id = EntryId::try_from(entry.entry.as_ref()).ok()?;
-            Some(Self { id, entry, place, hides_nothing })
-        }))
+        let Some(entry) = if_allowed(found)? else { return Ok(None) };
+        let Ok(id) = EntryId::try_from(entry.entry.as_ref()) else { return Ok(None) };
+        let periods = if_allowed(Box::pin(periods(caller, &place, &entry)).await)?;
+        Ok(periods.map(|periods| Self { id, entry, place, hides_nothing, periods }))
+    }
+}
+
+/// Reads the periods of an entry's past. Most entries have never moved, which is cheaper to learn
+/// without the caller's workspaces.
+async fn periods(caller: &Caller, place: &Place, entry: &Entry) -> Result<PastPeriods, Failure> {
+    let service = caller.service();
+    if service.metadata().level() < Level::FIVE {
+        return Ok(PastPeriods::default());
+    }
+    let what = query::What::Periods(entry.entry.clone());
+    let mut found = service.query_as_cluster(place.datasource(), what.clone()).await?.what;
+    if matches!(&found, Some(answer::What::Periods(it)) if !it.periods.is_empty()) {
+        let mut proof = caller.authorize::<ReadTree, _>(place.clone())?;
+        found = service.query(&mut proof, what, &caller.context().continued()).await?.what;
+    }
+    match found {
+        Some(answer::What::Periods(periods)) => Ok(periods),
+        _ => Err(Failure::not_found(&place.path().to_string())),
     }
 }
 

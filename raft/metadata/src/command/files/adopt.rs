@@ -13,13 +13,14 @@ use crate::keys::{
 };
 use crate::state::access::reach::former_places;
 use crate::state::files::{closed_name, path, tree};
+use crate::state::past::stays;
 use crate::state::rejection::{Stop, id, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::attachment::What;
 use crate::wire::meta::v1::{
-    AdoptAttachments, Attachment, Done, FormerPlace, MessageRecord, VersionLabel, WatchRecord,
+    AdoptAttachments, Attachment, Done, FormerPlace, MessageRecord, Stay, VersionLabel, WatchRecord,
 };
 
 /// Stores the attachments of those entries that still exist.
@@ -36,7 +37,7 @@ pub(crate) fn apply(
     for attached in &command.entries {
         let entry = id(&attached.entry, "entry id")?;
         if entry != EntryId::ROOT && path::locate(transaction.state(), entry)?.is_some() {
-            places(transaction, entry, &attached.places)?;
+            places(transaction, entry, &attached.places, &attached.stays)?;
             attached.rows.iter().try_for_each(|row| adopt(transaction, entry, row))?;
         }
     }
@@ -48,12 +49,14 @@ pub(crate) fn places(
     transaction: &mut Transaction<'_>,
     entry: EntryId,
     places: &[FormerPlace],
+    carried: &[Stay],
 ) -> Result<(), StateError> {
     let (key, mut record) = tree::by_id(transaction, entry)?;
     record.earlier_places = former_places::bounded(places.to_vec());
     for place in &mut record.earlier_places {
         place.left_at = place.left_at.min(transaction.stamp());
     }
+    stays::adopt(&mut record, carried, transaction.stamp());
     transaction.put(&key, &record);
     Ok(())
 }

@@ -11,6 +11,7 @@ use super::copy_entry::derive;
 use super::{adopt, note, put_file};
 use crate::keys::{ByIdKey, ClosedNameKey, CurrentKey, VersionByIdKey, VersionKey};
 use crate::level::Level;
+use crate::level::Level;
 use crate::state::access::reach::{self, former_places, origin};
 use crate::state::access::root;
 use crate::state::buckets::versioned_guard;
@@ -19,6 +20,7 @@ use crate::state::files::path::{self, Located};
 use crate::state::files::tree::{self, Target};
 use crate::state::files::{closed_name, lock};
 use crate::state::past::bin_role;
+use crate::state::past::stays::Itinerary;
 use crate::state::rejection::{Stop, id, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read};
@@ -173,6 +175,10 @@ fn move_file(
         content::share(transaction, ContentId(version.content))?;
     }
     let places = former_places::for_successor(transaction.state(), source, transaction.stamp())?;
+    let mut stays = Vec::new();
+    if transaction.level() >= Level::FIVE {
+        stays = Itinerary::of(transaction.state(), source.entry)?.leaving_at(transaction.stamp());
+    }
     tree::discard_duplicate(transaction, source, Change::Replaced)?;
     let mut current = VersionRecord { mtime: source.current.mtime, ..current.clone() };
     let before = current.number.saturating_sub(1);
@@ -182,7 +188,8 @@ fn move_file(
         put_file::store_version(transaction, &VersionByIdKey { entry, version: id }, version)?;
     }
     let (key, record) = tree::by_id(transaction, entry)?;
-    transaction.put(&key, &ByIdRecord { earlier_places: former_places::bounded(places), ..record });
+    let earlier_places = former_places::bounded(places);
+    transaction.put(&key, &ByIdRecord { earlier_places, stays, ..record });
     note::copy(transaction, source.entry, entry)?;
     // The source stays in the history, where the same restrictions must protect its content.
     origin::add(transaction, source, &file)?;

@@ -342,6 +342,7 @@ fn move_back(
         tree::relink(transaction, original, &target.folder, &target.name, Change::MovedAway)?;
     let (_, mut record) = tree::by_id(transaction, file.entry)?;
     record.former_places.retain(|place| place.left_at < freed.freed_at);
+    record.stays.retain(|stay| stay.left_at < freed.freed_at);
     if freed.by() == FreedBy::Deletion {
         record.shares_ended_at = transaction.stamp();
     }

@@ -44,7 +44,7 @@ pub(crate) fn put(
         }
         (Some(file), true) if file.current.entry == command.entry => {
             insert(transaction, file, &version)?;
-            adopt::places(transaction, file.entry, &carried.places)?;
+            adopt::places(transaction, file.entry, &carried.places, &carried.stays)?;
             file.clone()
         }
         _ => return Err(refuse(RejectionCode::Stale, "the staged file has changed")),

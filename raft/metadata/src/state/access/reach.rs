@@ -19,6 +19,7 @@ pub(crate) mod former_places;
 mod kept;
 pub(crate) mod origin;
 mod past_base;
+mod past_readers;
 mod sight;
 mod tested_path;
 mod trail;

@@ -27,6 +27,7 @@ use crate::state::files::path::Located;
 use crate::state::files::{closed_name, lock};
 use crate::state::past::bin_role;
 use crate::state::past::feed::{self, TreeChange};
+use crate::state::past::stays::Itinerary;
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::transaction::{Transaction, take};
 use crate::state::{limits, read};
@@ -414,6 +415,10 @@ pub(crate) fn relink(
     if located.chain != chain && located.is_within(EntryId::ROOT) {
         record.former_places =
             reach::former_places::after_move(transaction.state(), located, transaction.stamp())?;
+    }
+    if transaction.level() >= Level::FIVE && located.is_within(EntryId::ROOT) {
+        let places = Itinerary::of(transaction.state(), located.entry)?;
+        record.stays = places.leaving_at(transaction.stamp());
     }
     if located.is_folder() && reach::origin::may_be_below(transaction, located.entry)? {
         reach::origin::mark(transaction, &chain)?;

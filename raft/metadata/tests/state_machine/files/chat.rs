@@ -72,7 +72,8 @@ fn pages_in_both_directions_hold_each_message_of_their_room_once() {
     let delete = DeleteMessage { room: room.clone(), id: id(1), anybodys: false };
     run(group, 1, What::DeleteMessage(delete)).unwrap();
     let page = |after, before| {
-        let query = MessagesQuery { room: room.clone(), after, before, reader: id(1) };
+        let query =
+            MessagesQuery { room: room.clone(), after, before, reader: id(1), periods: None };
         ask(group, people_query::What::Messages(query))
     };
     let ids = |first: PeopleAnswer, second: PeopleAnswer| {

@@ -18,7 +18,7 @@ use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::Direction;
-use crate::wire::meta::v1::{Done, EntryKind, EntryPath, RejectionCode, Restrictions};
+use crate::wire::meta::v1::{Done, EntryKind, EntryPath, Reach, RejectionCode, Restrictions};
 
 /// Resolves a command's path. Rejects the command if the entry is missing or hidden.
 pub(crate) fn existing(
@@ -186,7 +186,10 @@ pub(crate) fn check_move(
     // A restricted caller may not even restore a deleted bin, which can hold hidden entries.
     bin_role::check_movable(transaction.state(), source)?;
     let sight = transaction.sight();
-    let leaves_workspace = sight.reach != Some(reach) || is_detached(folder);
+    let in_present = |reach: &Reach| Reach { past: None, ..reach.clone() };
+    let is_same_reach =
+        sight.reach == Some(reach) || sight.reach.map(in_present) == Some(in_present(reach));
+    let leaves_workspace = !is_same_reach || is_detached(folder);
     let there = sight.member(&sight.trail(folder)?, name, &source.current)?;
     let here = sight.trail(source)?;
     let may_download = there.allows(bits::DOWNLOAD) || sight.lifts_download_ban(&here, &there);

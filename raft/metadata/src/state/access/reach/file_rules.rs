@@ -70,7 +70,7 @@ impl Sight<'_> {
     }
 
     /// Tests a recycled file as if it had another path, within all folders of its origin.
-    fn denied_at(
+    pub(super) fn denied_at(
         &self,
         trail: &Trail,
         path: &str,

@@ -295,6 +295,7 @@ impl<'a> Sight<'a> {
                 if record.deleted_at == 0 { record.created_at } else { record.deleted_at };
             // The steps of a batch share a stamp, so one at that instant may have come before.
             trail.is_too_old |= (1..=self.since_along(&trail.chain)?).contains(&deleted_at);
+            trail.is_too_old |= self.hides_recycled(trail, (entry, &record), deleted_at)?;
             if !record.recycled_as.is_empty() {
                 trail.deleted_path = Some(record.recycled_as);
             }
@@ -428,6 +429,9 @@ impl<'a> Sight<'a> {
     ) -> Result<bool, StateError> {
         if self.hides_draft(version) {
             return Ok(false);
+        }
+        if let Some(past) = self.moved_past(entry)? {
+            return past.shows_version(version);
         }
         let since = self.since_of(entry)?;
         if version.created_at > since {

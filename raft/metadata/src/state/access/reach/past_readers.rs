@@ -1,0 +1,220 @@
+//! Judges the past of an entry that has moved: its older versions, its comments and activities, and
+//! the members of the recycle bins that moved with it.
+//!
+//! Invariant: a move gives the past no new readers, and takes none away. Each piece of it belongs
+//! to the stay in which it ended, and needs the right to read that place now, in any workspace.
+
+use skep_placement::ids::EntryId;
+
+use super::{Sight, Trail, origin, rights_at};
+use crate::keys::{ByIdKey, Descending, VersionKey};
+use crate::state::files::tree::bytes_of;
+use crate::state::past::stays::Itinerary;
+use crate::state::rights::bits;
+use crate::state::{limits, lineage, read};
+use crate::store::StateError;
+use crate::wire::meta::v1::{
+    ByIdRecord, CurrentRecord, EntryKind, PastPeriod, PastPeriods, PastRoot, Reach, Stay,
+    VersionRecord,
+};
+
+/// The past of one moved entry, as one caller may see it.
+pub(crate) struct MovedPast<'a> {
+    sight: Sight<'a>,
+    reach: &'a Reach,
+    entry: EntryId,
+    places: Itinerary,
+    /// Those of the caller's roots that the entry has been in.
+    roots: Vec<&'a PastRoot>,
+    /// The stamp up to which the caller's share hides the entry's past.
+    since: u64,
+}
+
+impl<'a> Sight<'a> {
+    /// Returns `None` if the entry has never moved, or if the reach does not judge former places.
+    pub(crate) fn moved_past(&self, entry: EntryId) -> Result<Option<MovedPast<'a>>, StateError> {
+        let Some(reach) = self.reach else { return Ok(None) };
+        let Some(readable) = &reach.past else { return Ok(None) };
+        let places = Itinerary::of(self.state, entry)?;
+        if places.stays.is_empty() {
+            return Ok(None);
+        }
+        let folders = places.stays.iter().map(|stay| stay.folders.len()).sum::<usize>();
+        self.state.charge(readable.roots.len() * folders / limits::COMPARISONS_PER_READ);
+        let was_in = |root: &&PastRoot| {
+            places.stays.iter().any(|stay| depth_in(stay, entry, &root.entry).is_some())
+        };
+        let roots = readable.roots.iter().filter(was_in).collect();
+        let since = self.since_of(entry)?;
+        Ok(Some(MovedPast { sight: *self, reach, entry, places, roots, since }))
+    }
+
+    /// Returns the periods of an entry's past. There are none if it has never moved.
+    pub(crate) fn periods_of(&self, entry: EntryId) -> Result<PastPeriods, StateError> {
+        if let Some(past) = self.moved_past(entry)? {
+            return past.periods(&read::expect(self.state, &ByIdKey { entry })?);
+        }
+        let has_moved = !Itinerary::of(self.state, entry)?.stays.is_empty();
+        let whole = PastPeriod { until: u64::MAX, since: self.since_of(entry)? };
+        Ok(PastPeriods { periods: Vec::from_iter(has_moved.then_some(whole)) })
+    }
+
+    /// Returns true if a member of a recycle bin was deleted before the bin moved, in a place that
+    /// the caller cannot read.
+    pub(super) fn hides_recycled(
+        &self,
+        bin: &Trail,
+        (entry, record): (EntryId, &ByIdRecord),
+        deleted_at: u64,
+    ) -> Result<bool, StateError> {
+        let is_judged = self.reach.is_some_and(|reach| reach.past.is_some());
+        let Some(&bin) = bin.chain.last().filter(|_| is_judged) else { return Ok(false) };
+        if Itinerary::of(self.state, bin)?.stays.last().is_none_or(|it| it.left_at < deleted_at) {
+            return Ok(false);
+        }
+        let Some(past) = self.moved_past(entry)? else { return Ok(false) };
+        Ok(!past.periods(record)?.shows(deleted_at))
+    }
+}
+
+impl MovedPast<'_> {
+    /// Returns true if a version is current, or ended where the caller may see it. If the next one
+    /// has been pruned, that must hold wherever it could have ended.
+    pub(crate) fn shows_version(&self, version: &VersionRecord) -> Result<bool, StateError> {
+        let key = VersionKey { entry: self.entry, number: Descending(version.number) };
+        let next = read::rows_before(self.sight.state, &key).next().transpose()?;
+        let Some((_, next)) = next.filter(|(key, _)| key.entry == self.entry) else {
+            return Ok(true);
+        };
+        let latest = next.created_at;
+        let is_exact = next.number == version.number + 1;
+        let earliest = if is_exact { latest } else { latest.min(version.created_at + 1) };
+        let periods = self.periods_for(&CurrentRecord {
+            entry: bytes_of(self.entry),
+            kind: EntryKind::File.into(),
+            size: version.size,
+            mtime: version.mtime,
+            ..CurrentRecord::default()
+        })?;
+        let ends = periods.periods.iter().map(|period| period.until.saturating_add(1));
+        let mut stamps = ends.filter(|it| (earliest..=latest).contains(it)).chain([earliest]);
+        Ok(stamps.all(|stamp| periods.shows(stamp)))
+    }
+
+    fn periods(&self, record: &ByIdRecord) -> Result<PastPeriods, StateError> {
+        let last = VersionKey { entry: self.entry, number: Descending(record.last_version) };
+        let version = read::get(self.sight.state, &last)?.unwrap_or_default();
+        self.periods_for(&CurrentRecord {
+            entry: bytes_of(self.entry),
+            kind: record.kind,
+            size: version.size,
+            mtime: version.mtime,
+            ..CurrentRecord::default()
+        })
+    }
+
+    /// Judges all stays. Rules on files test `record`.
+    fn periods_for(&self, record: &CurrentRecord) -> Result<PastPeriods, StateError> {
+        // Whoever could download the past from here must be allowed to download it there too.
+        let here = self.rights_in(self.reach, &self.places.present, record)?;
+        let needs = bits::READ | (here & bits::DOWNLOAD);
+        let mut periods: Vec<PastPeriod> = Vec::new();
+        for stay in &self.places.stays {
+            let mut since = self.since_in(stay, record, needs)?;
+            // In a recycle bin, the restrictions of the place before it still applied.
+            if stay.names.iter().rev().skip(1).any(|name| origin::is_bin_name(name))
+                && periods.last().is_some_and(|before| before.since == u64::MAX)
+            {
+                since = u64::MAX;
+            }
+            match periods.last_mut().filter(|merged| merged.until >= stay.left_at) {
+                Some(merged) => merged.since = merged.since.max(since),
+                None => periods.push(PastPeriod { until: stay.left_at, since }),
+            }
+        }
+        periods.push(PastPeriod { until: u64::MAX, since: self.since });
+        Ok(PastPeriods { periods })
+    }
+
+    /// Returns the stamp after which the caller may see what ended during a stay.
+    fn since_in(&self, stay: &Stay, record: &CurrentRecord, needs: u32) -> Result<u64, StateError> {
+        let mut since = u64::MAX;
+        if let Some(place) = self.within_share(stay)
+            && self.rights_in(self.reach, &place, record)? & needs == needs
+        {
+            since = self.since;
+        }
+        for root in self.roots.iter().filter(|root| root.datasources.contains(&stay.datasource)) {
+            if let Some(depth) = depth_in(stay, self.entry, &root.entry)
+                && (root.home.is_empty() || stay.names.get(depth) == Some(&root.home))
+                && let Some(reach) = &root.reach
+                && self.rights_in(reach, stay, record)? & needs == needs
+            {
+                // An earlier move without a stay may have brought the entry into a share.
+                let arrived_at = if reach.since == 0 { 0 } else { stay.arrived_at };
+                since = since.min(reach.since.max(arrived_at));
+            }
+        }
+        Ok(since)
+    }
+
+    /// Returns a place within the caller's share as if the share's root had never moved. The moves
+    /// of that root are judged by the share's `since`.
+    fn within_share(&self, stay: &Stay) -> Option<Stay> {
+        let root = &self.reach.share_root;
+        let mut now = Stay { passed: stay.passed.clone(), ..self.places.present.clone() };
+        if *root == self.entry.0[..] {
+            return Some(now);
+        }
+        let depth = now.depth_of(root)?;
+        now.folders.truncate(depth);
+        now.names.truncate(depth);
+        Some(now.with_rest(stay, stay.depth_of(root)?))
+    }
+
+    /// Returns the rights to read and download that a reach gives at a place.
+    fn rights_in(
+        &self,
+        reach: &Reach,
+        place: &Stay,
+        record: &CurrentRecord,
+    ) -> Result<u32, StateError> {
+        // In another part, the folders that grants and shares name had other ids.
+        let successors = reach.layers.iter().map(|layer| &layer.within);
+        let successors = successors.chain(&self.places.present.folders);
+        let chain = place.folders.iter().map(|folder| {
+            let id = successors.clone().find(|it| lineage::are_related(it, folder));
+            EntryId::try_from(id.unwrap_or(folder).as_ref()).unwrap_or_default()
+        });
+        let chain: Vec<EntryId> = chain.chain([self.entry]).collect();
+        let state = self.sight.state;
+        state.charge(reach.layers.len() * chain.len() / limits::COMPARISONS_PER_READ);
+        let mut rights = rights_at(reach, &chain) & bits::READING;
+        if !place.passed.is_empty() {
+            let rows = reach.layers.iter().flat_map(|layer| &layer.at);
+            let rows = rows.filter(|row| place.may_have_passed(&row.entry)).map(|row| row.rights);
+            let rules = reach.entry_rules.iter().map(|rule| !rule.denied);
+            rights = rows.chain(rules).fold(rights, |all, left| all & left);
+        }
+        if !reach.entry_rules.is_empty() {
+            let path = format!("/{}", place.names.join("/"));
+            let trail = Trail { chain, ..Trail::UNRESTRICTED };
+            rights &= !Sight::new(state, Some(reach)).denied_at(&trail, &path, record)?;
+        }
+        Ok(rights)
+    }
+}
+
+/// Returns the position of a root in a place of `entry`, which may itself be that root.
+fn depth_in(place: &Stay, entry: EntryId, root: &[u8]) -> Option<usize> {
+    place.depth_of(root).or_else(|| (*root == entry.0[..]).then_some(place.folders.len()))
+}
+
+impl PastPeriods {
+    /// Returns true if the caller may see what ended, or was written, at a stamp.
+    #[must_use]
+    pub fn shows(&self, stamp: u64) -> bool {
+        let period = self.periods.iter().find(|period| stamp <= period.until);
+        period.is_none_or(|period| stamp > period.since)
+    }
+}
