@@ -12,7 +12,6 @@ pub(crate) mod form_upload;
 pub(crate) mod http_date;
 pub(crate) mod media_type;
 pub(crate) mod peers;
-pub(crate) mod protections;
 pub(crate) mod put_headers;
 pub(crate) mod range;
 pub(crate) mod read_pacer;

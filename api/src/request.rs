@@ -9,6 +9,7 @@ pub mod context;
 pub(crate) mod cookies;
 pub(crate) mod dav_address;
 pub(crate) mod facts;
+pub(crate) mod field_names;
 pub(crate) mod headers;
 pub(crate) mod quirks;
 pub(crate) mod read_ids;

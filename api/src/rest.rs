@@ -16,6 +16,7 @@ mod compressed;
 pub(crate) mod datasources;
 pub(crate) mod frontend;
 pub(crate) mod jobs;
+mod known_fields;
 pub(crate) mod locks;
 pub(crate) mod messages;
 pub(crate) mod namespaces;

@@ -21,7 +21,6 @@ use skep_placement::ids::RecordId;
 use crate::app::refusals::Refused;
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::limits;
 use crate::ports::ByteStream;
@@ -128,13 +127,8 @@ impl RestRequest {
         }
     }
 
-    /// Refuses a body with a protection that is not among those `read`. Every call that gives
-    /// access does this once it has parsed the body.
-    pub(crate) fn check_protections(&self, read: &Protections) -> Result<(), Failure> {
-        read.check_json(self.json_text())
-    }
-
-    fn json_text(&self) -> &[u8] {
+    /// Returns the body as the parser gets it.
+    pub(crate) fn json_text(&self) -> &[u8] {
         let body: &[u8] = if self.body.is_empty() { b"{}" } else { &self.body };
         body.strip_prefix(skep_convert::text::BOM.as_bytes()).unwrap_or(body)
     }

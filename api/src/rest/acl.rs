@@ -12,7 +12,6 @@ use utoipa::ToSchema;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::digest::hex;
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
@@ -182,8 +181,7 @@ pub(crate) async fn search_acl(request: RestRequest) -> RestResult {
 pub(crate) async fn put_acl(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
-    let sent: AclMessage = request.json()?;
-    request.check_protections(&Protections::NONE)?;
+    let sent: AclMessage = request.exact_json()?;
     let (action, value) = match (sent.action.name.as_str(), sent.action.value.as_str()) {
         ("read", value @ ("0" | "1")) => (AclAction::Read, value),
         ("write", value @ ("0" | "1")) => (AclAction::Write, value),
@@ -212,7 +210,7 @@ pub(crate) async fn put_acl(request: RestRequest) -> RestResult {
 pub(crate) async fn delete_acl(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
-    let sent: AclMessage = request.json()?;
+    let sent: AclMessage = request.exact_json()?;
     if sent == AclMessage::default() {
         return Err(bad("name at least one of ID, Action, RoleID, WorkspaceID and NodeID").into());
     }

@@ -52,7 +52,7 @@ pub(crate) async fn list(
     )
 )]
 pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> RestResult {
-    let message: UpdateNamespacesRequest = request.json()?;
+    let message: UpdateNamespacesRequest = request.exact_json()?;
     let caller = request.caller().await?;
     if message.namespaces.is_empty() || message.namespaces.len() > limits::PATHS_PER_REQUEST {
         let why = format!("Namespaces: send 1 to {} namespaces", limits::PATHS_PER_REQUEST);

@@ -191,7 +191,7 @@ async fn openapi() -> impl IntoResponse {
 }
 
 /// Builds the document, and adds `/a/meta/bulk/get` as the older alias of `/a/tree/stats`.
-fn document() -> Value {
+pub(super) fn document() -> Value {
     let mut document = Api::openapi();
     document.merge(rest::sign_in::SignInApi::openapi());
     document.merge(rest::sharing::SharingApi::openapi());

@@ -36,7 +36,7 @@ pub(crate) async fn session(
     if request.headers.contains_key(super::sharing::links::MINISITE_HEADER) {
         return super::sharing::links::visitor_session(&request).await;
     }
-    let message: SessionRequest = request.json()?;
+    let message: SessionRequest = request.exact_json()?;
     if message.logout {
         let caller = request.caller().await?;
         caller.service().close_session(caller.own()?, caller.view(), caller.context()).await?;

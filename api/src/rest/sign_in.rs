@@ -19,6 +19,7 @@ use crate::auth::rights::Account;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::route_table::{RouteTable, delete, get, post, put};
 use crate::exchange::wire::answer;
+use crate::request::field_names::unknown_field;
 use crate::service::people::identity::{by_login, record_id};
 use crate::service::sign_in::AccountProof;
 
@@ -90,9 +91,17 @@ struct AccountQuery {
 
 /// Returns the login that the query names, unless it is the caller's.
 fn other_login(caller: &Caller, uri: &Uri) -> Result<Option<String>, Failure> {
+    // A misspelt name would make the call act on the caller's own account.
+    for (name, value) in form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()) {
+        if name != "user" && !value.is_empty() {
+            return Err(unknown_field(&name, &["user"]));
+        }
+    }
     let Query(query) = Query::<AccountQuery>::try_from_uri(uri)
         .map_err(|rejection| Failure::new(ErrorCode::BadRequest, rejection.body_text()))?;
-    Ok(query.user.filter(|login| login != caller.login()))
+    // The command line only borrows an administrator's account.
+    let is_operator = caller.context().operator.is_some();
+    Ok(query.user.filter(|login| is_operator || login != caller.login()))
 }
 
 /// Authorizes access to the credentials of the account that the query names, or of the caller.

@@ -13,9 +13,9 @@ use super::messages::{
 };
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
+use crate::request::field_names::unknown_field;
 use crate::service::people::identity::{by_login, record_id};
 use crate::service::sign_in::key_pairs::KeyPairOwner;
 use crate::service::sign_in::sessions::TokenRequest;
@@ -27,8 +27,7 @@ use crate::service::sign_in::sessions::TokenRequest;
     responses((status = 200, body = PersonalTokenResponse), (status = 401, body = RestError))
 )]
 pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> RestResult {
-    let message: PersonalTokenRequest = request.json()?;
-    request.check_protections(&Protections::TOKEN)?;
+    let message: PersonalTokenRequest = request.exact_json()?;
     let caller = request.caller().await?;
     let wanted = token_request(&message, &caller)?;
     let own = message.user_login.is_empty() || message.user_login == caller.login();
@@ -69,8 +68,7 @@ pub(crate) struct KeyPairResponse {
     responses((status = 200, body = KeyPairResponse), (status = 401, body = RestError))
 )]
 pub(crate) async fn create_key_pair(State(_app): State<App>, request: RestRequest) -> RestResult {
-    let message: PersonalTokenRequest = request.json()?;
-    request.check_protections(&Protections::TOKEN)?;
+    let message: PersonalTokenRequest = request.exact_json()?;
     let caller = request.caller().await?;
     let (service, view, context) = (caller.service(), caller.view(), caller.context());
     let wanted = token_request(&message, &caller)?;
@@ -92,7 +90,7 @@ pub(crate) async fn create_key_pair(State(_app): State<App>, request: RestReques
 )]
 pub(crate) async fn impersonate(app: State<App>, request: RestRequest) -> RestResult {
     let _may_administer = request.caller().await?.administer()?;
-    if request.json::<PersonalTokenRequest>()?.user_login.is_empty() {
+    if request.exact_json::<PersonalTokenRequest>()?.user_login.is_empty() {
         return Err(Failure::new(ErrorCode::BadRequest, "UserLogin: name a user").into());
     }
     create(app, request).await
@@ -156,13 +154,21 @@ pub(crate) async fn delete_all(
     State(app): State<App>,
     context: Context,
     headers: HeaderMap,
+    uri: http::Uri,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
+    if uri.query().is_some_and(|query| !query.is_empty()) {
+        let why = "this call revokes your own tokens, and takes no parameter";
+        return Err(Failure::new(ErrorCode::BadRequest, why).into());
+    }
     caller.service().delete_own_tokens(caller.own()?, caller.context()).await?;
     Ok(answer(DoneResponse { success: true, message: "all your tokens were revoked".to_owned() }))
 }
 
 fn token_request(message: &PersonalTokenRequest, caller: &Caller) -> Result<TokenRequest, Failure> {
+    if message.auto_refresh_window != 0 && message.auto_refresh == 0 && message.expires_at == 0 {
+        return Err(unknown_field("AutoRefreshWindow", &["AutoRefresh"]));
+    }
     let now = caller.app().authenticator().now_micros(caller.view())? / 1_000_000;
     Ok(TokenRequest {
         label: message.label.clone(),

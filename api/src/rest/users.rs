@@ -14,7 +14,6 @@ use super::sharing::hand_over::report::{ReportedShare, SharesReport};
 use super::sharing::ownerless_homes::HomeMessage;
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer};
 use crate::service::paths::all_homes;
@@ -99,8 +98,7 @@ pub(crate) async fn delete(
     responses((status = 200, body = DoneResponse), (status = 403, body = RestError))
 )]
 pub(crate) async fn grant(State(_app): State<App>, request: RestRequest) -> RestResult {
-    let message: GrantRequest = request.json()?;
-    request.check_protections(&Protections::NONE)?;
+    let message: GrantRequest = request.exact_json()?;
     let caller = request.caller().await?;
     let permission = match message.permission.as_str() {
         "" => None,

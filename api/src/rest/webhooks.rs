@@ -32,7 +32,7 @@ pub(crate) async fn list(request: RestRequest) -> RestResult {
 )]
 pub(crate) async fn create(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let message: NewWebhook = request.json()?;
+    let message: NewWebhook = request.exact_json()?;
     Ok(answer(Box::pin(webhooks::create(&caller, message)).await?))
 }
 

@@ -20,11 +20,11 @@ use self::search::WorkspaceSearch;
 use super::messages::{DoneResponse, SentNode};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::limits;
 use crate::request::account::run_blocking;
+use crate::request::field_names::check_attribute;
 use crate::service::access::acl_rows::DATASOURCE_ROOT;
 use crate::service::lookup::workspace_named;
 use crate::service::paths::place::has_named_roots;
@@ -215,8 +215,7 @@ pub(crate) async fn put(
     Path(slug): Path<String>,
     request: RestRequest,
 ) -> RestResult {
-    let sent: PutWorkspaceRequest = request.json()?;
-    request.check_protections(&Protections::NONE)?;
+    let sent: PutWorkspaceRequest = request.exact_json()?;
     let caller = request.caller().await?;
     let (service, context) = (caller.service(), caller.context());
     let proof = caller.administer()?;
@@ -229,6 +228,7 @@ pub(crate) async fn put(
     let (mut folders, may_overlap) = (root_folders(&sent)?, sent.allow_overlap);
     let was = caller.view().workspace_by_slug(&slug).map_err(Failure::from)?;
     check_fixed_fields(caller.view(), &slug, &sent)?;
+    check_new_attributes(&change, was.as_ref())?;
     if was.is_some() {
         if sent.replace_roots
             || !sent.new_folders_in.is_empty()
@@ -347,6 +347,18 @@ fn attributes(text: &str) -> Result<WorkspaceChange, Failure> {
         }
     }
     Ok(change)
+}
+
+fn check_new_attributes(
+    change: &WorkspaceChange,
+    was: Option<&WorkspaceRecord>,
+) -> Result<(), Failure> {
+    for (name, value) in &change.attributes {
+        if !value.is_empty() && was.is_none_or(|was| !was.attributes.contains_key(name)) {
+            check_attribute(name, &[DEFAULT_RIGHTS, QUOTA, QUOTA_ENTRIES, SKIP_RECYCLE])?;
+        }
+    }
+    Ok(())
 }
 
 fn wrong(name: &str, value: &Value, wanted: &str) -> Failure {

@@ -5,6 +5,7 @@
 mod allowance;
 pub(crate) mod archive;
 pub(crate) mod export;
+mod items;
 pub(crate) mod names;
 pub(crate) mod queue;
 pub(crate) mod reader;

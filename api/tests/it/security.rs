@@ -1,6 +1,7 @@
 //! Tests of security policies and of the audit log's calls, and the fixtures that they share.
 
 mod audit_log;
+mod audited_changes;
 mod calls;
 mod conditions;
 mod files;

@@ -11,7 +11,6 @@ mod hand_over;
 pub(crate) mod leavers_past;
 mod links;
 mod members;
-mod misplaced;
 mod mounted;
 mod moved;
 mod one_instant;
@@ -25,6 +24,7 @@ mod spread;
 mod spread_homes;
 mod stale_forms;
 mod traces;
+mod unknown_fields;
 mod visitors;
 
 use serde_json::{Value, json};

@@ -399,21 +399,6 @@ pub(super) fn environment_name(key: &str) -> String {
 
 /// Returns the known key that is most similar to a misspelled one, if any is close.
 pub(super) fn nearest(wrong: &str) -> Option<&'static str> {
-    let by_distance = all().map(|key| (distance(wrong, key), key));
+    let by_distance = all().map(|key| (strsim::levenshtein(wrong, key), key));
     by_distance.min().filter(|(distance, _key)| *distance <= 3).map(|(_distance, key)| key)
-}
-
-/// Returns the Levenshtein distance in characters.
-fn distance(left: &str, right: &str) -> usize {
-    let right: Vec<char> = right.chars().collect();
-    let mut row: Vec<usize> = (0..=right.len()).collect();
-    for (line, of_left) in left.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], line + 1);
-        for (column, of_right) in right.iter().enumerate() {
-            let substituted = diagonal + usize::from(of_left != *of_right);
-            diagonal = row[column + 1];
-            row[column + 1] = substituted.min(row[column] + 1).min(diagonal + 1);
-        }
-    }
-    row[right.len()]
 }

@@ -16,7 +16,10 @@
 mod answers;
 mod audit;
 mod audit_pace;
+mod audited_changes;
+mod audited_facts;
 mod audited_hold;
+mod audited_names;
 mod audited_object;
 mod audited_settings;
 mod entry_shares;

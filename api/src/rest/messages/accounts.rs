@@ -81,6 +81,9 @@ pub(crate) struct PersonalTokenRequest {
     /// The number of seconds for which each use renews the token, or 0 to expire at `ExpiresAt`.
     #[serde(deserialize_with = "number")]
     pub auto_refresh: i64,
+    /// The name of `AutoRefresh` in a list of tokens. It is refused for a token without an end.
+    #[serde(deserialize_with = "number")]
+    pub auto_refresh_window: i64,
     /// The expiry time in seconds since the Unix epoch, or 0 for never.
     #[serde(deserialize_with = "number")]
     pub expires_at: i64,

@@ -78,7 +78,7 @@ pub(crate) struct ContentTicketQuery {
 )]
 pub(crate) async fn sign(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let wanted: SignContentRequest = request.json()?;
+    let wanted: SignContentRequest = request.exact_json()?;
     let Credentials::Bearer(token) = Credentials::from_headers(&request.headers)? else {
         return Err(Failure::new(ErrorCode::BadRequest, "signing needs a Bearer token").into());
     };

@@ -11,7 +11,6 @@ use utoipa::ToSchema;
 use super::messages::UserMessage;
 use super::{policies_of, role_id};
 use crate::error_code::Failure;
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
@@ -88,8 +87,7 @@ pub(crate) async fn get_user(Path(login): Path<String>, request: RestRequest) ->
 )]
 pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let sent: PutUserRequest = request.json()?;
-    request.check_protections(&Protections::USER)?;
+    let sent: PutUserRequest = request.exact_json()?;
     let given = |text: String| Some(text).filter(|text| !text.is_empty());
     let id = given(sent.uuid).as_deref().map(role_id).transpose()?;
     let policies = sent.policies.as_deref().map(policies_of).transpose()?;
@@ -139,8 +137,7 @@ pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) ->
 )]
 pub(crate) async fn put_user_roles(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let sent: PutUserRequest = request.json()?;
-    request.check_protections(&Protections::USER)?;
+    let sent: PutUserRequest = request.exact_json()?;
     let login = Viewer::calling(&caller)?.user_named(&name)?.login;
     check_login(&login, &sent.login)?;
     let listed = sent.roles.ok_or_else(|| malformed("Roles: send a list, which may be empty"))?;

@@ -11,7 +11,6 @@ use super::duty_name::DutyName;
 use super::messages::RoleMessage;
 use super::{policies_of, role_id};
 use crate::error_code::Failure;
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::PolicyMessage;
@@ -75,8 +74,7 @@ pub(crate) async fn get_role(Path(uuid): Path<String>, request: RestRequest) -> 
 )]
 pub(crate) async fn put_role(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let sent: PutRoleRequest = request.json()?;
-    request.check_protections(&Protections::NONE)?;
+    let sent: PutRoleRequest = request.exact_json()?;
     let id = role_id(&uuid)?;
     let other = fixed_text(&sent.uuid);
     if !other.is_empty()
@@ -121,8 +119,7 @@ pub(crate) async fn delete_role(Path(uuid): Path<String>, request: RestRequest) 
 )]
 pub(crate) async fn change_team(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let TeamMembersRequest { add, remove } = request.json()?;
-    request.check_protections(&Protections::NONE)?;
+    let TeamMembersRequest { add, remove } = request.exact_json()?;
     let change = TeamChange { team: role_id(&uuid)?, add, remove };
     Ok(answer(changed(&roles::change_members(&caller, &change).await?, change.team)?))
 }

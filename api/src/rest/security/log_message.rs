@@ -25,7 +25,10 @@ pub(crate) struct LogMessage {
     action: String,
     /// `done`, or the code of the refusal.
     outcome: String,
+    /// The reason of a refusal, or the changes as one text.
     detail: String,
+    /// The values of accounts, grants and settings that have changed.
+    changes: Vec<LogChange>,
     /// The security policy that refused the request, as `group/rule`.
     rule: String,
     /// The number of events that the line stands for.
@@ -53,6 +56,21 @@ pub(crate) struct LogMessage {
     span_uuid: String,
 }
 
+/// A value that has changed. A secret is only `set` or `replaced`.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = skepLogChange)]
+pub(crate) struct LogChange {
+    /// The name that the record had. It is empty for a setting that exists only once.
+    object: String,
+    /// The present path of the file or folder that the value is about, or its id if it is gone.
+    item: String,
+    field: String,
+    /// The former value, which is empty if there was none.
+    before: String,
+    after: String,
+}
+
 impl LogMessage {
     /// Returns the fields that can contain the id of a person, team, workspace or share.
     pub(super) fn texts_with_ids(&self) -> [&str; 4] {
@@ -65,6 +83,14 @@ impl From<FoundLine> for LogMessage {
         let FoundLine { group, position: (index, sub), record } = line;
         let (message_id, level) = (event::message_id(&record), event::level(&record));
         let protocol = event::protocol(&record);
+        let detail = event::detail(&record);
+        let changes = record.changes.into_iter().map(|change| LogChange {
+            item: event::item(&change),
+            object: change.object,
+            field: change.field,
+            before: change.before,
+            after: change.after,
+        });
         let (actor, origin) = (record.actor.unwrap_or_default(), record.origin.unwrap_or_default());
         let facts = origin.facts.unwrap_or_default();
         Self {
@@ -75,7 +101,8 @@ impl From<FoundLine> for LogMessage {
             msg: format!("{} {}: {}", record.action, record.subject, record.outcome),
             action: record.action,
             outcome: record.outcome,
-            detail: record.detail,
+            detail,
+            changes: changes.collect(),
             rule: record.rule,
             count: record.count.max(1),
             node: origin.node,

@@ -149,7 +149,7 @@ pub(crate) async fn list_policy_groups(request: RestRequest) -> RestResult {
 pub(crate) async fn put_policy_group(request: RestRequest) -> RestResult {
     let caller = administrator(&request).await?;
     let (service, context) = (caller.service(), caller.context());
-    let mut sent: PolicyGroupMessage = request.json()?;
+    let mut sent: PolicyGroupMessage = request.exact_json()?;
     if sent.uuid.is_empty() {
         if sent.name.is_empty() {
             return Err(bad("Name: a new policy group needs one").into());

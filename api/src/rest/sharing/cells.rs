@@ -16,7 +16,6 @@ use super::{
     share_to_change, stamp_of,
 };
 use crate::error_code::Failure;
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
@@ -38,8 +37,7 @@ pub(super) const ACTIONS: [(&str, u32); 2] = [("read", bits::READING), ("write",
 )]
 pub(crate) async fn put_cell(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let sent: PutCellRequest = request.json()?;
-    request.check_protections(&Protections::CELL)?;
+    let sent: PutCellRequest = request.exact_json()?;
     let was = share_to_change(&caller, &sent.room.uuid, Room, &request.headers).await?;
     let revision = sent_revision(&sent.room.revision, &request.headers, was.as_ref())?;
     if let Some(was) = &was {
@@ -98,8 +96,7 @@ pub(crate) async fn change_cell_members(
     request: RestRequest,
 ) -> RestResult {
     let caller = request.caller().await?;
-    let sent: CellMembersRequest = request.json()?;
-    request.check_protections(&Protections::NONE)?;
+    let sent: CellMembersRequest = request.exact_json()?;
     check_count(sent.add.len() + sent.remove.len())?;
     let put =
         sent.add.iter().map(|member| member_of("", member)).collect::<Result<Members, _>>()?;
@@ -134,8 +131,7 @@ pub(crate) async fn leave_cell(Path(uuid): Path<String>, request: RestRequest) -
 )]
 pub(crate) async fn try_cell(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let sent: PutCellRequest = request.json()?;
-    request.check_protections(&Protections::CELL)?;
+    let sent: PutCellRequest = request.exact_json()?;
     let was = share_to_change(&caller, &sent.room.uuid, Room, &request.headers).await?;
     let policies = sent.room.policies.as_deref().map(policies_of).transpose()?;
     let preview = cells::preview(&caller, was.as_ref(), &request_of(&sent)?, policies).await?;

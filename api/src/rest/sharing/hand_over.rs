@@ -31,7 +31,7 @@ const NOTHING_TO_END: &str = "a deleted user has no shares to end; name an heir"
 pub(crate) async fn hand_over(Path(login): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let _is_administrator = caller.administer()?;
-    let sent: HandOverRequest = request.json()?;
+    let sent: HandOverRequest = request.exact_json()?;
     if sent.heir.is_empty() != sent.end {
         return Err(bad("send either Heir or End").into());
     }

@@ -15,7 +15,6 @@ use super::{
 };
 use crate::app::visit::{Arrival, Visit};
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::site::url_of;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number, seconds};
@@ -47,7 +46,7 @@ pub(super) const PERMISSIONS: [(&str, u32); 3] =
 pub(crate) async fn put_link(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutLinkRequest = request.small_json(limits::JSON_TREE_BYTES)?;
-    request.check_protections(&Protections::LINK)?;
+    request.check_fields(&<PutLinkRequest as utoipa::ToSchema>::name())?;
     let was = share_to_change(&caller, &sent.share_link.uuid, Link, &request.headers).await?;
     let card = &sent.share_link;
     let revision = sent_revision(&card.revision, &request.headers, was.as_ref())?;

@@ -184,7 +184,7 @@ async fn resource_of(caller: &Caller, share: &Share) -> Result<SharedResource, F
 )]
 pub(crate) async fn put_share_policies(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let sent: SharePoliciesRequest = request.json()?;
+    let sent: SharePoliciesRequest = request.exact_json()?;
     let share = Share::named(&caller, &sent.uuid, None).await?;
     check_if_match(&request.headers, &share)?;
     let revision = sent_revision(&sent.revision, &request.headers, Some(&share))?;

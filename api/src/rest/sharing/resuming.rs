@@ -47,6 +47,7 @@ pub(crate) struct ResumableItem {
 )]
 pub(crate) async fn resume_share(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
+    request.check_fields(&ResumeShareRequest::name())?;
     let sent: ResumeShareRequest = request.small_json(limits::JSON_TREE_BYTES)?;
     let chosen: Result<Vec<RecordId>, _> = sent.node_uuids.iter().map(|id| id.parse()).collect();
     let chosen = chosen.map_err(|_malformed| bad("NodeUuids: expected the ids of nodes"))?;

@@ -48,6 +48,7 @@ fn stored_rules(caller: &Caller) -> Result<SharingRulesMessage, Failure> {
 pub(crate) async fn put_sharing_rules(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
+    request.check_fields(&<SharingRulesMessage as utoipa::ToSchema>::name())?;
     let mut fields = serde_json::json!(stored_rules(&caller)?);
     for (name, value) in request.json::<Map<String, Value>>()? {
         if !value.is_null() {

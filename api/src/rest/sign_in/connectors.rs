@@ -77,7 +77,7 @@ pub(super) async fn list(request: RestRequest) -> RestResult {
 )]
 pub(super) async fn save(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    request.json::<ConnectorDraft>()?.save(&caller, &name).await?;
+    request.exact_json::<ConnectorDraft>()?.save(&caller, &name).await?;
     let fresh = caller.refreshed(caller.context()).await?;
     Ok(answer(message(&fresh, Connector::named(fresh.view(), &name)?)))
 }

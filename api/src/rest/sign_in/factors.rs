@@ -242,7 +242,7 @@ pub(super) async fn rules(request: RestRequest) -> RestResult {
 pub(super) async fn put_rules(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
-    let sent: SignInRulesMessage = request.json()?;
+    let sent: SignInRulesMessage = request.exact_json()?;
     // An unknown name becomes the unspecified profile, which the system group rejects.
     let profiles = sent.second_factor_profiles.iter().map(|name| profile_named(name));
     let second_factor_profiles = profiles.map(|named| named.unwrap_or_default().into()).collect();

@@ -11,7 +11,6 @@ use crate::auth::oauth::client_name;
 use crate::auth::rights::{ReadTree, WriteContent};
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::rest::messages::{DoneResponse, PersonalTokenResponse};
@@ -79,20 +78,22 @@ pub(super) async fn end(Path(id): Path<String>, uri: Uri, request: RestRequest) 
     Ok(done("the session has ended"))
 }
 
-/// Ends all sessions of an account except the current one. Personal tokens stay. A help desk may
-/// name the people whom it serves.
+/// Ends the caller's other sessions. An administrator or a help desk may name somebody else, whose
+/// personal tokens then end too, except the keys for S3.
 #[utoipa::path(
     delete, path = "/a/skep/sessions", tag = "session", operation_id = "end_other_sessions",
     params(AccountQuery), responses((status = 200, body = DoneResponse))
 )]
 pub(super) async fn end_others(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    if let Some(login) = other_login(&caller, &uri)?.filter(|_| !caller.is_admin()) {
-        help_desk::sign_out(&caller, &login).await?;
-    } else {
-        let proof = account(&caller, &uri)?;
-        caller.service().end_sessions(proof, caller.view(), None, caller.context()).await?;
+    if let Some(login) = other_login(&caller, &uri)? {
+        return Ok(done(if help_desk::sign_out(&caller, &login).await? {
+            "the sessions and personal tokens have ended; keys for S3 stay"
+        } else {
+            "the sessions have ended; personal tokens stay until the upgrade is finished"
+        }));
     }
+    caller.service().end_sessions(caller.own()?, caller.view(), None, caller.context()).await?;
     Ok(done("the sessions have ended"))
 }
 
@@ -113,8 +114,7 @@ struct DocumentTokenRequest {
 pub(super) async fn document_token(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let (service, proof) = (caller.service(), caller.own()?);
-    let path = request.json::<DocumentTokenRequest>()?.path.parse()?;
-    request.check_protections(&Protections::DOCUMENT_TOKEN)?;
+    let path = request.exact_json::<DocumentTokenRequest>()?.path.parse()?;
     let file = caller.at::<ReadTree>(&path)?;
     let file = service.stat(file, StatRequest::default(), caller.context()).await?;
     if file.kind() != EntryKind::File {
@@ -148,7 +148,7 @@ struct RevokeRequest {
 pub(super) async fn revoke(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.own()?;
-    let sent = Secret::new(request.json::<RevokeRequest>()?.token_id);
+    let sent = Secret::new(request.exact_json::<RevokeRequest>()?.token_id);
     if sent.expose().is_empty() {
         caller.service().close_session(proof, caller.view(), caller.context()).await?;
         return Ok(done("the token was revoked"));

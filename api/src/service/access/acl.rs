@@ -118,8 +118,9 @@ impl Service {
                 ..GrantRecord::default()
             };
             let grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
-            let roots = view.workspace(row.workspace)?.unwrap_or_default().roots;
-            Ok((vec![GrantEdit { grant, roots: &roots }.add(&row)?], 1))
+            let workspace = view.workspace(row.workspace)?.unwrap_or_default();
+            let edit = GrantEdit { grant, roots: &workspace.roots };
+            Ok((vec![edit.add(&row, workspace.default_permission())?], 1))
         };
         self.change_grants(&proof, plan, context).await?;
         Ok(row)

@@ -3,6 +3,10 @@
 //! Invariants: a row that names an entry changes the rights at no root beside it, present or
 //! future. A right that is withheld in the whole workspace is left in none of the grant's rows.
 
+use std::cell::Cell;
+use std::collections::BTreeSet;
+
+use skep_metadata::state::people::ROOT_GROUP;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{
     EntryRights, GrantRecord, Permission, RootRule, WorkspaceRoot,
@@ -20,13 +24,17 @@ pub(super) struct GrantEdit<'a> {
 }
 
 impl GrantEdit<'_> {
-    /// Returns the grant with one more row.
-    pub(super) fn add(mut self, row: &AclRow) -> Result<GrantRecord, Failure> {
+    /// Returns the grant with one more row. `default` is the workspace's permission for everybody.
+    pub(super) fn add(mut self, row: &AclRow, default: Permission) -> Result<GrantRecord, Failure> {
         self.check_single_policy(row)?;
         if row.action == AclAction::Policy {
             self.grant.policy_group.clone_from(&row.value);
         }
-        self.change(row, |rights| Some(added(row, rights)));
+        if row.action == AclAction::Policy && row.role == Some(ROOT_GROUP) {
+            self.keep_rights(row, bits::of_permission(default))?;
+        } else {
+            self.change(row, |rights| Some(added(row, rights)));
+        }
         let is_whole = row.inner.is_none() && row.root.is_none();
         self.grant.caps_rows |= is_whole;
         if row.inner.is_none() && row.value == "0" {
@@ -74,6 +82,30 @@ impl GrantEdit<'_> {
              and can have only one; use another role, or delete those rows first"
         );
         Err(Failure::new(ErrorCode::Conflict, why))
+    }
+
+    /// Puts a policy on the rights that everybody has at a row's entry, and gives no further ones.
+    fn keep_rights(&mut self, row: &AclRow, default: u32) -> Result<(), Failure> {
+        let mut inherited = BTreeSet::from([default]);
+        if row.inner.is_some() {
+            // Any root, and any narrower row, may be the one above the entry.
+            let at_root = |root| bits::at_root(&self.grant, root).unwrap_or(default);
+            inherited = self.roots.iter().map(at_root).collect();
+            let most = inherited.last().copied().unwrap_or(0);
+            inherited.extend(self.grant.at.iter().map(|other| other.rights & most));
+        }
+        let certain = inherited.pop_first().filter(|it| *it != 0 && inherited.is_empty());
+        let has_rights = Cell::new(true);
+        self.change(row, |rights| {
+            has_rights.set(has_rights.get() && rights.or(certain).is_some());
+            rights.or(certain)
+        });
+        if has_rights.get() {
+            return Ok(());
+        }
+        let why = "RoleID: a policy row could open this to everybody; give ROOT_GROUP its read or \
+                   write row here first, or restrict the item by a security policy";
+        Err(Failure::new(ErrorCode::BadRequest, why))
     }
 
     /// Changes the rights that a row is about. `None` means that the grant has no rule there.

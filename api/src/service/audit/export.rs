@@ -221,6 +221,7 @@ fn texts_with_ids(record: &AuditRecord) -> [String; 4] {
 /// Returns the recorded facts of a line, followed by the present names for its ids.
 fn cells_of(record: AuditRecord, known: &BTreeMap<String, String>) -> [String; 24] {
     let item = names::item_of(&record, known);
+    let detail = event::detail(&record);
     let (message_id, protocol) = (event::message_id(&record), event::protocol(&record));
     let (actor, origin) = (record.actor.unwrap_or_default(), record.origin.unwrap_or_default());
     let facts = origin.facts.unwrap_or_default();
@@ -233,7 +234,7 @@ fn cells_of(record: AuditRecord, known: &BTreeMap<String, String>) -> [String; 2
         record.action,
         record.subject,
         record.outcome,
-        record.detail,
+        detail,
         record.rule,
         record.count.max(1).to_string(),
         record.bytes.to_string(),

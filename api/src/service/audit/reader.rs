@@ -122,6 +122,9 @@ impl AuditReader {
                 None => self.sources[next] = self.fetch(group, position).await?,
             }
         }
+        let view = self.service.metadata().system_stale();
+        let records = lines.iter_mut().map(|line| &mut line.record).collect();
+        Box::pin(super::items::add_paths(&self.service, &view, records, &self.context)).await?;
         Ok(lines)
     }
 

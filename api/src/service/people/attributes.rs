@@ -16,6 +16,7 @@ use skep_placement::ids::RecordId;
 use super::{Viewer, check_label, forbidden, malformed, require};
 use crate::connectors::Connector;
 use crate::error_code::{ErrorCode, Failure};
+use crate::request::field_names::check_attribute;
 use crate::service::language::Language;
 use crate::service::people::identity::record_id;
 
@@ -231,7 +232,10 @@ fn set(user: &mut UserRecord, name: &str, value: &str) -> Result<(), Failure> {
             return Err(malformed(format!("Attributes.{name}: it is unknown or read-only")));
         }
         _ if value.is_empty() => drop(user.attributes.remove(name)),
-        _ => drop(user.attributes.insert(name.to_owned(), value.to_owned())),
+        _ => {
+            check_attribute(name, &[LOCKS, PROFILE, QUOTA_BYTES, QUOTA_ENTRIES])?;
+            user.attributes.insert(name.to_owned(), value.to_owned());
+        }
     }
     Ok(())
 }

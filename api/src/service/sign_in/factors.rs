@@ -160,7 +160,7 @@ impl Service {
 }
 
 fn other_sessions(user: RecordId, except: Bytes) -> EndSessions {
-    EndSessions { user: id_bytes(user.0), family: Bytes::new(), except }
+    EndSessions { user: id_bytes(user.0), except, ..EndSessions::default() }
 }
 
 pub(crate) fn purpose(user: RecordId) -> String {

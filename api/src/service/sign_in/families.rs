@@ -60,7 +60,8 @@ impl Service {
             Some(session) => (id_bytes(session.0), Bytes::new()),
             None => (Bytes::new(), proof.who().token(view)?.unwrap_or_default().family),
         };
-        let end = EndSessions { user: id_bytes(proof.subject().0.0), family, except };
+        let user = id_bytes(proof.subject().0.0);
+        let end = EndSessions { user, family, except, revokes_tokens: false };
         self.propose_sign_in(&proof, What::EndSessions(end), context).await.map(drop)
     }
 

@@ -13,11 +13,15 @@ use time::macros::format_description;
 use super::card::day_of;
 use super::{MAY_CREATE, MAY_READ, PUBLIC_LINK, SAME_PASSWORD};
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::protections::Protections;
 use crate::exchange::wire::check_value_count;
+use crate::request::field_names::{is_empty, unknown_field};
 use crate::secret::Secret;
 use crate::service::sharing::check_texts;
 use crate::service::sharing::links::{LinkPassword, LinkRequest};
+
+/// The parameters that Nextcloud's and ownCloud's clients send to save a link.
+const PARAMETERS: &str = "path shareType permissions publicUpload hideDownload attributes password \
+    expireDate label name note token format shareWith sendMail sendPasswordByTalk";
 
 /// The parameters of a request, as texts.
 pub(super) struct LinkForm(BTreeMap<String, String>);
@@ -73,8 +77,11 @@ impl LinkForm {
         is_folder: bool,
         now: u64,
     ) -> Result<LinkRequest, Failure> {
+        let known: Vec<&str> = PARAMETERS.split(' ').collect();
         for (name, value) in &self.0 {
-            Protections::APP_LINK.check_parameter(name, value)?;
+            if !known.contains(&name.as_str()) && !is_empty(name, value) {
+                return Err(unknown_field(name, &known));
+            }
         }
         let label = self.text("label").or_else(|| self.text("name")).unwrap_or_default();
         let description = self.text("note").unwrap_or(&was.description);

@@ -44,7 +44,7 @@ async fn only_administrators_give_duties_and_an_older_client_keeps_them() {
     node.call_as(&admin, "PUT", &path, json!({"Duties": []})).await;
     assert_eq!(audit_status(&node, &auditor).await, 403);
     let lines = audit_lines(&node, &admin, "+Action:put-role +Outcome:done").await;
-    assert_eq!(lines[0]["Detail"], "before: the duty auditor; after: nothing");
+    assert_eq!(column(&lines[0]["Changes"], "/Before"), ["auditor"]);
     assert!(text_of(&lines[2]["NodePath"]).ends_with("with the duty auditor"), "{lines}");
     node.stop().await;
 }
@@ -109,7 +109,7 @@ async fn a_help_desk_only_disables_and_sets_quotas() {
     assert_eq!(node.status_as(&ana, "GET", "/a/skep/start", Value::Null).await, 401);
     let lines = audit_lines(&node, &admin, "+UserName:desk +Outcome:done").await;
     assert_eq!(column(&lines, "/Msg"), ["put-user ana: done"; 2]);
-    assert_eq!(lines[0]["Detail"], "before: nothing; after: ana is disabled");
+    assert_eq!(lines[0]["Detail"], "before: disabled of ana = no; after: disabled of ana = yes");
     node.stop().await;
 }
 
@@ -229,6 +229,10 @@ async fn a_help_desk_that_is_kept_apart_serves_only_its_own_people() {
         assert_eq!(node.status_as(&desk, "DELETE", &path, Value::Null).await, status, "{login}");
     }
     // For a hidden person the call would create an external user, whose login is taken.
+    let admin = node.admin().await;
+    let wanted = json!({"UserLogin": "ana"});
+    let token = node.call_as(&admin, "POST", "/a/auth/token/personal", wanted).await;
+    let ana = Person { token: text_of(&token["AccessToken"]), ..ana };
     for (who, answer, afterwards) in [(&ana, 200, 401), (&bob, 409, 200)] {
         assert_eq!(put_user(&node, &desk, &who.login, disabling()).await, answer);
         assert_eq!(node.status_as(who, "GET", "/a/skep/start", Value::Null).await, afterwards);

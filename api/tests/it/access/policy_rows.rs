@@ -50,6 +50,24 @@ async fn a_policy_row_of_the_root_group_limits_an_external_user() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_policy_row_of_the_root_group_gives_no_right() {
+    let office = Office::with(&["common-files/hr/a.txt"]).await;
+    let Office { node, admin, ana, .. } = &office;
+    let inner = only_ana(&office, "ana", "ROOT_GROUP", "common-files/hr").await;
+    let mut whole = inner.clone();
+    whole["NodeID"] = json!("");
+    for (default, status) in [("", 400), ("r", 200)] {
+        let settings = json!({"Attributes": json!({"DEFAULT_RIGHTS": default}).to_string()});
+        node.call_as(admin, "PUT", "/a/workspace/common-files", settings).await;
+        for row in [&inner, &whole] {
+            assert_eq!(node.status_as(admin, "PUT", "/a/acl", row.clone()).await, status, "{row}");
+        }
+    }
+    office.expect(ana, "GET common-files/hr/a.txt 200\nPUT common-files/hr/b.txt b 403").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_policy_row_does_not_replace_the_policy_of_another_entry() {
     let office = Office::with(&["common-files/a", "common-files/b"]).await;
     let Office { node, admin, bob, .. } = &office;

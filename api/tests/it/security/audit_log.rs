@@ -39,25 +39,6 @@ async fn lines_carry_the_facts_of_their_request() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn changes_of_rights_are_recorded_with_both_values() {
-    let office = Office::start().await;
-    office.call("PUT /a/user/bob", &json!({"Attributes": {"profile": "admin"}})).await;
-    let details = column(&office.logs("+MsgId:43").await, "/Detail");
-    assert_eq!(details, ["before: bob is standard; after: bob is admin"]);
-    let with_password = json!({"Attributes": {"profile": "standard"}, "Password": "another one"});
-    office.call("PUT /a/user/bob", &with_password).await;
-    let details = column(&office.logs("+MsgId:43").await, "/Detail");
-    assert_eq!(details[0], "before: bob is admin; after: bob is standard");
-    office.expect(&office.admin, &[("MKCOL ~/d", 201)]).await;
-    let (owner, members) = (&office.admin.token, [(office.bob.id.as_str(), "r")]);
-    let cell = office.node.create_cell(owner, "Plans", &["common-files/d"], &members).await;
-    let details =
-        column(&office.logs(&format!("+MsgId:71 +WsUuid:{}", cell.uuid)).await, "/Detail");
-    assert!(details[0].starts_with("before: nothing; after: bob may read+download"), "{details:?}");
-    office.node.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reads_get_one_line_for_each_version_as_the_settings_say() {
     let office = Office::start().await;
     let settings = office.call("GET /a/skep/audit/settings", &Value::Null).await;

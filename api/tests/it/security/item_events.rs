@@ -38,10 +38,10 @@ async fn each_setting_of_a_link_has_a_detail() {
     let link = office.node.create_link(token, "common-files/a", &["Download"]).await;
     let mut card = link.card;
     for (field, value, detail) in [
-        ("MaxDownloads", "3", "before: no limit on downloads; after: at most 3 downloads"),
-        ("MaxDownloads", "5", "before: at most 3 downloads; after: at most 5 downloads"),
-        ("AccessStart", "4000000000", "after: it starts at 4000000000000000"),
-        ("Label", "Plans", "after: it is named \"Plans\""),
+        ("MaxDownloads", "3", "before: nothing; after: download limit of a = 3"),
+        ("MaxDownloads", "5", "before: download limit of a = 3; after: download limit of a = 5"),
+        ("AccessStart", "4000000000", "after: start of a = 2096-10-02T07:06:40Z"),
+        ("Label", "Plans", "after: name of Plans = Plans"),
     ] {
         card[field] = json!(value);
         card = office.call("PUT /a/share/link", &json!({"ShareLink": card})).await;
@@ -53,7 +53,7 @@ async fn each_setting_of_a_link_has_a_detail() {
         card = office.call("PUT /a/share/link", &sent).await;
     }
     let lines = office.logs(&format!("+WsUuid:{}", link.uuid)).await;
-    assert_eq!(lines[0]["Detail"], "before: nothing; after: a new password");
+    assert_eq!(column(&lines[0]["Changes"], "/After"), ["replaced"]);
     office.node.stop().await;
 }
 

@@ -19,7 +19,7 @@ async fn the_audit_log_follows_a_folder_through_its_shares() {
     let lines = &found["Logs"];
     let expected = ["recycle", "update-link", "create-link", "create-cell", "write-file"];
     assert_eq!(column(lines, "/Action"), expected);
-    assert_eq!(lines[1]["Detail"], "before: nothing; after: bob can see it");
+    assert_eq!(lines[1]["Detail"], "before: nothing; after: visibility of Offer = bob can see it");
     assert_eq!(lines[2]["NodePath"], "Offer (personal-files/plans)");
     assert_eq!(found["Names"][&office.ana.id], "Ana Keller");
     office.close().await;

@@ -108,7 +108,26 @@ async fn sessions_are_listed_and_ended_only_by_their_user_and_administrators() {
     assert_eq!(renew(&node, &cookie_of(&laptop)).await.status, 200);
     node.call_as(&admin, "DELETE", "/a/skep/sessions?user=ana", Value::Null).await;
     assert_eq!(renew(&node, &cookie_of(&laptop)).await.status, 401);
-    assert!(is_accepted(&node, &ana.token).await, "personal tokens stay");
+    assert!(!is_accepted(&node, &ana.token).await, "personal tokens end too");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lost_device_stays_signed_out_and_keys_for_s3_stay() {
+    let node = Node::start().await;
+    let admin = node.admin().await;
+    let (desk, _) = node.person_on_duty("desk", "help-desk").await;
+    let ana = node.person("ana").await;
+    node.call_as(&ana, "POST", "/a/auth/token/s3", json!({"Label": "backup"})).await;
+    node.call_as(&ana, "DELETE", "/a/skep/sessions", Value::Null).await;
+    assert!(is_accepted(&node, &ana.token).await, "her own sign-out keeps her tokens");
+    node.call_as(&desk, "DELETE", "/a/skep/sessions?user=ana", Value::Null).await;
+    let listed = node.call_as(&admin, "POST", "/a/auth/tokens", json!({"ByUser": "ana"})).await;
+    assert_eq!(column(&listed["Tokens"], "/Label"), ["backup"]);
+    for locks in [r#"["logout"]"#, "[]"] {
+        node.call_as(&admin, "PUT", "/a/user/ana", json!({"Attributes": {"locks": locks}})).await;
+    }
+    assert!(!is_accepted(&node, &ana.token).await);
     node.stop().await;
 }
 

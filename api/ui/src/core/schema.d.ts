@@ -566,6 +566,7 @@ export interface components {
         };
         logLogMessage: {
             Action: string;
+            Changes: components["schemas"]["skepLogChange"][];
             Count: number;
             Detail: string;
             HttpProtocol: string;
@@ -1077,6 +1078,13 @@ export interface components {
         };
         skepLocks: {
             Locks: components["schemas"]["skepLock"][];
+        };
+        skepLogChange: {
+            After: string;
+            Before: string;
+            Field: string;
+            Item: string;
+            Object: string;
         };
         skepMemberAction: {
             Name: string;

@@ -52,7 +52,7 @@ pub(in crate::cli) enum AccountCommand {
     },
     /// Lists a user's open sessions.
     Sessions(NamedUser),
-    /// Ends all sessions of a user; personal tokens stay.
+    /// Ends all sessions and personal tokens of a user; keys for S3 stay.
     SignOut(NamedUser),
     /// Removes the second factors of a user who has lost them.
     RemoveFactors(NamedUser),

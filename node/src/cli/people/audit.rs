@@ -17,13 +17,14 @@ Examples:
 
 /// The number of lines that one call asks for.
 const PAGE: usize = 1_000;
-const COLUMNS: [Column; 6] = [
+const COLUMNS: [Column; 7] = [
     ("time", "/Ts", moment),
     ("user", "/UserName", text),
     ("address", "/RemoteAddress", text),
     ("action", "/Action", text),
     ("outcome", "/Outcome", text),
     ("subject", "/NodePath", text),
+    ("detail", "/Detail", text),
 ];
 
 /// Searches or exports the audit log.

@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
+use super::audited_names::Names;
 use super::audited_object::AuditedObject;
 use super::rights_change::{Statements, workspace_of};
-use super::{audited_hold, audited_settings};
+use super::{audited_changes, audited_hold, audited_settings};
 use crate::command::{AuditDescription, about, about_refused_step, about_step, about_upload, hex};
 use crate::level::Level;
 use crate::state::audit::{put, shortened};
@@ -33,7 +34,11 @@ pub(super) struct AuditedState {
 
 impl AuditedState {
     fn of(transaction: &Transaction<'_>, command: &Command) -> Result<Self, StateError> {
-        let rights = Statements::of(transaction.state(), command)?;
+        let rights = if lists_changes(transaction) {
+            Statements::default()
+        } else {
+            Statements::of(transaction.state(), command)?
+        };
         if transaction.level() < Level::TWO {
             return Ok(Self { rights, object: None });
         }
@@ -74,6 +79,11 @@ pub(super) fn before(
 
 fn is_audited(transaction: &Transaction<'_>) -> bool {
     !transaction.actor().login.is_empty() || !transaction.client_address().is_empty()
+}
+
+/// Returns true if a line lists the changed values, instead of describing them in its detail.
+fn lists_changes(transaction: &Transaction<'_>) -> bool {
+    transaction.kind() == GroupKind::System && transaction.level() >= Level::FIVE
 }
 
 /// Writes the audit record of a completed command. A successful batch gets one record per change.
@@ -134,9 +144,15 @@ fn record_success(
         }
     } else if let Some(mut about) = about(command) {
         let after = AuditedState::of(transaction, command)?;
-        let detail =
-            audited_hold::detail(command, done).unwrap_or_else(|| before.until(&after, level));
-        let mut record = AuditRecord { detail: shortened(detail), ..result(done) };
+        let mut record = result(done);
+        if lists_changes(transaction) {
+            let names = Names::of(transaction)?;
+            record.changes = audited_changes::changes(&names)?;
+            about.subject = names.subject(command, about.action, &about.subject)?;
+        } else {
+            let detail = audited_hold::detail(command, done);
+            record.detail = shortened(detail.unwrap_or_else(|| before.until(&after, level)));
+        }
         let objects = || after.object.iter().chain(&before.object);
         if let Some(object) = objects().next() {
             about.subject = object.subject(command, about.subject);
@@ -172,7 +188,11 @@ fn record_rejection(
         .and_then(about_refused_step)
         .or_else(|| about(command))
         .or_else(|| about_upload(command));
-    let Some(about) = about else { return Ok(()) };
+    let Some(mut about) = about else { return Ok(()) };
+    if lists_changes(transaction) {
+        // No changes say what was tried, so the subject keeps its values.
+        about.subject = Names::of(transaction)?.in_text(&shortened(about.subject))?;
+    }
     let result = AuditRecord {
         entry: entry_id_at(transaction, about.path)?,
         outcome: code_name(rejection.code()).to_owned(),

@@ -113,7 +113,11 @@ fn role_of(command: &Command) -> Option<&Bytes> {
     }
 }
 
-fn statements(state: &dyn ReadState, rules: &Visibility) -> Result<BTreeSet<String>, StateError> {
+/// Describes who can see, edit or manage an object.
+pub(super) fn statements(
+    state: &dyn ReadState,
+    rules: &Visibility,
+) -> Result<BTreeSet<String>, StateError> {
     rules.chosen().iter().map(|row| statement(state, row)).collect()
 }
 

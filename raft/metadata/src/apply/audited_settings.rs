@@ -1,4 +1,4 @@
-//! Describes the settings of a workspace or share for its audit line, from level 3 on.
+//! Describes the settings of a workspace or share for its audit line, at levels 3 and 4.
 //!
 //! Invariant: a line says that a secret has changed, but contains nothing of it.
 

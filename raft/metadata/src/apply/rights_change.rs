@@ -1,4 +1,4 @@
-//! Describes how a command changed rights, for the detail of its audit line.
+//! Describes how a command changed rights, for the detail of its audit line up to level 4.
 //!
 //! The records that the command affects are described as a set of short statements, once before the
 //! command runs and once after. The audit line shows the statements that differ. No statement

@@ -136,7 +136,9 @@ fn matches(term: &AuditTerm, record: &AuditRecord, within: &[&str]) -> bool {
         AuditField::Unspecified => {
             let texts =
                 [&record.subject, &record.action, &record.from, &record.rule, &record.detail];
-            has_login() || texts.into_iter().any(|text| fits(text))
+            let changes = record.changes.iter();
+            let changed = changes.flat_map(|it| [&it.object, &it.field, &it.before, &it.after]);
+            has_login() || texts.into_iter().chain(changed).any(|text| fits(text))
         }
         AuditField::Login => has_login(),
         AuditField::User => actor.is_some_and(|actor| fits_id(&actor.user)),

@@ -10,6 +10,7 @@
 
 mod merge;
 
+use std::collections::BTreeMap;
 use std::ops::{Bound, RangeBounds};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -30,6 +31,12 @@ const UNDO_ROWS: usize = 12;
 
 /// A key's previous pending change: `None` if there was none, `Some(None)` for a deletion.
 type PreviousChange = Option<Option<Bytes>>;
+
+/// A row at the last savepoint and now. `None` means that it is absent.
+pub(crate) struct ChangedRow {
+    pub(crate) was: Option<Bytes>,
+    pub(crate) is: Option<Bytes>,
+}
 
 /// A snapshot with pending changes and an undo log.
 pub(crate) struct Overlay<'a> {
@@ -98,6 +105,26 @@ impl<'a> Overlay<'a> {
     /// Returns true if no encoded row has changed since the last savepoint.
     pub(crate) fn is_at_savepoint(&self) -> bool {
         self.undo.is_empty()
+    }
+
+    /// Returns the encoded rows of a family that were written since the last savepoint, by key.
+    pub(crate) fn changed_rows(
+        &self,
+        of: Family,
+    ) -> Result<BTreeMap<Bytes, ChangedRow>, StateError> {
+        let mut rows = BTreeMap::new();
+        for ((family, key), before) in &self.undo {
+            if *family != of || rows.contains_key(key) {
+                continue;
+            }
+            let was = match before {
+                Some(pending) => pending.clone(),
+                None => self.base.get(of, key)?,
+            };
+            let is = self.changes.of(of).get(key).cloned().flatten();
+            rows.insert(key.clone(), ChangedRow { was, is });
+        }
+        Ok(rows)
     }
 
     /// Undoes all changes since the last savepoint.
@@ -281,7 +308,6 @@ mod tests {
     use super::*;
     use crate::store::{MemoryStore, StateStore};
     use proptest::prelude::*;
-    use std::collections::BTreeMap;
 
     fn key(number: u8) -> Bytes {
         Bytes::from(vec![number])

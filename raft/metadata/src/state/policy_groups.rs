@@ -71,7 +71,11 @@ pub(crate) fn find(
     uuid: &str,
 ) -> Result<Option<PolicyGroupRecord>, StateError> {
     let stored = read::get(state, &PolicyGroupKey { uuid: TrailingName(uuid.to_owned()) })?;
-    Ok(stored.or_else(|| DEFAULTS.iter().find(|group| group.uuid == uuid).cloned()))
+    Ok(stored.or_else(|| default_named(uuid)))
+}
+
+pub(crate) fn default_named(uuid: &str) -> Option<PolicyGroupRecord> {
+    DEFAULTS.iter().find(|group| group.uuid == uuid).cloned()
 }
 
 pub(crate) fn all(state: &dyn ReadState) -> Result<Vec<PolicyGroupRecord>, StateError> {

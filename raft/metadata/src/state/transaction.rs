@@ -6,6 +6,8 @@ mod cost;
 mod counters;
 mod folder_cache;
 
+use std::collections::BTreeMap;
+
 use bytes::{Bytes, BytesMut};
 use prost::Message;
 
@@ -14,7 +16,7 @@ pub(crate) use self::counters::{take, take_saturating};
 use self::folder_cache::FolderCache;
 use crate::keys::{FormatKey, StampKey, StateKey, TotalsKey};
 use crate::level::Level;
-use crate::state::overlay::Overlay;
+use crate::state::overlay::{ChangedRow, Overlay};
 use crate::state::{ApplyPosition, GroupKind, limits, read};
 use crate::store::{Changes, Family, ReadState, StateError};
 use crate::wire::meta::v1::Batch;
@@ -100,6 +102,11 @@ impl<'a> Transaction<'a> {
     pub(crate) fn roll_back(&mut self) {
         self.overlay.roll_back();
         self.disable_folder_cache();
+    }
+
+    /// Returns the rows of accounts, grants and settings that the current command has written.
+    pub(crate) fn changed_rows(&self) -> Result<BTreeMap<Bytes, ChangedRow>, StateError> {
+        self.overlay.changed_rows(Family::Meta)
     }
 
     pub(crate) fn into_changes(self) -> Changes {

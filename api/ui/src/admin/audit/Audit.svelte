@@ -16,7 +16,7 @@
   import { anyOf, filterOf, type Filters } from './filters';
   import Histogram from './Histogram.svelte';
   import { AuditSearch, FIELDS, PROTOCOLS, type AuditEvent } from './search.svelte';
-  import { actionOf, itemOf, personOf } from './wording';
+  import { actionOf, changedFieldsOf, itemOf, personOf } from './wording';
 
   const DAY_SECONDS = 86_400;
   const user = route.query.get('user');
@@ -155,7 +155,7 @@
                   </b>
                   {actionOf(event)}{/if}
               </td>
-              <td title={itemOf(event)}><bdi>{itemOf(event)}</bdi></td><td class="log-address soft">
+              <td title={itemOf(event)}><bdi>{itemOf(event)}</bdi> <span class="soft">{changedFieldsOf(event)}</span></td><td class="log-address soft">
                 {event.RemoteAddress}
               </td>
             </tr>

@@ -6,6 +6,7 @@
   import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
   import SidePanel from '../../ui/SidePanel.svelte';
+  import EventChanges from './EventChanges.svelte';
   import EventDetail from './EventDetail.svelte';
   import { anyOf, type Filters } from './filters';
   import { PROTOCOLS, type AuditEvent } from './search.svelte';
@@ -59,7 +60,7 @@
   subtitle="{formatDate(event.Ts)}, {formatExactTime(event.Ts)}"
   {onclose}
 >
-  {#if event.Detail}<EventDetail detail={event.Detail} />{/if}
+  {#if event.Changes?.length}<EventChanges changes={event.Changes} />{:else if event.Detail}<EventDetail detail={event.Detail} />{/if}
   <dl class="facts">
     {#each facts as [term, value] (term)}<dt class="nobreak">{term}</dt>
       <dd>{value}</dd>{/each}

@@ -1,6 +1,6 @@
 // Puts the events of the audit log into the page's words, with names in place of ids.
 
-import { formatList } from '../../core/format';
+import { formatList, formatMoment } from '../../core/format';
 import { t } from '../../language/language';
 import { fromServer, originalsOf } from '../../language/server';
 import { isVisitor, visitorOf } from '../../people/names.svelte';
@@ -37,6 +37,19 @@ export function actionNamed(typed: string) {
     ...originalsOf('audit', wanted),
   ];
 }
+
+export const fieldOf = (field: string) =>
+  fromServer('changes', field).replace(/^./, (first) => first.toUpperCase());
+
+/** Returns a changed value. Only Skep's own words are translated, and times become local. */
+export const valueOf = (value: string) =>
+  fromServer('values', value || '–').replace(/\d{4}-\d\d-\d\dT[\d:]{8}Z/g, (time) =>
+    formatMoment(Date.parse(time) / 1000),
+  );
+
+/** Names the fields that an event has changed. */
+export const changedFieldsOf = ({ Changes }: AuditEvent) =>
+  [...new Set(Changes?.map(({ Field }) => fieldOf(Field)))].join(', ');
 
 export function personOf({ UserName, UserUuid, names }: AuditEvent) {
   const isLink = isVisitor(UserName) && (!UserUuid || UserUuid === UserName);

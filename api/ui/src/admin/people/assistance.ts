@@ -14,7 +14,7 @@ export const signingOut = (user: User) =>
     label: t`Sign out everywhere`,
     icon: 'key',
     name: partyOf(user).Label,
-    text: t`They can sign in again. Phone apps, sync clients and other tokens stay signed in, so for a lost device, disable the account.`,
+    text: t`This also signs out their phone apps and sync clients, and revokes their tokens. They can sign in again. Keys for S3 stay.`,
     call: ['DELETE', `/a/skep/sessions?${new URLSearchParams({ user: user.Login })}`],
     command: skep('user', 'sign-out', user.Login),
   });

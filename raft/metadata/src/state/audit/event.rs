@@ -1,6 +1,32 @@
 //! Classifies audit lines by protocol, and in the terms that the clients of Pydio Cells know.
 
-use crate::wire::meta::v1::AuditRecord;
+use crate::command::hex;
+use crate::wire::meta::v1::{AuditChange, AuditRecord};
+
+/// Returns the detail of a line, or its changes as one text.
+#[must_use]
+pub fn detail(record: &AuditRecord) -> String {
+    if record.changes.is_empty() {
+        return record.detail.clone();
+    }
+    let side = |value: fn(&AuditChange) -> &str| {
+        let said = record.changes.iter().filter(|it| !value(it).is_empty()).map(|change| {
+            let of = if change.object.is_empty() { "" } else { " of " };
+            let item = item(change);
+            let at = if item.is_empty() { "" } else { " at " };
+            format!("{}{of}{}{at}{item} = {}", change.field, change.object, value(change))
+        });
+        let said = Vec::from_iter(said);
+        if said.is_empty() { "nothing".to_owned() } else { said.join(" | ") }
+    };
+    format!("before: {}; after: {}", side(|it| &it.before), side(|it| &it.after))
+}
+
+/// Returns the path of the item that a change is about, its id if it is gone, or an empty text.
+#[must_use]
+pub fn item(change: &AuditChange) -> String {
+    if change.path.is_empty() { hex(&change.entry) } else { change.path.clone() }
+}
 
 /// Returns the `MsgId` of a line, or `None` if Cells has no such event. Refused attempts have no
 /// id, except for sign-ins, so counting lines by id counts only actions that took place.

@@ -7,6 +7,7 @@
 
 use skep_placement::ids::RecordId;
 
+use crate::command::access::rights_revision;
 use crate::command::accounts::{token, user};
 use crate::keys::TokenKey;
 use crate::state::limits;
@@ -91,7 +92,9 @@ pub(super) fn end_sessions(
     let mut count = 0;
     for record in token::all_of(transaction, id(&command.user, "user id")?)? {
         let is_named = command.family.is_empty() || record.family == command.family;
-        let stays = matches!(record.kind(), TokenKind::Personal | TokenKind::Invitation)
+        let is_revoked = command.revokes_tokens && record.s3_access_key.is_empty();
+        let stays = (record.kind() == TokenKind::Personal && !is_revoked)
+            || record.kind() == TokenKind::Invitation
             || (!command.except.is_empty() && record.family == command.except);
         if is_named && !stays {
             token::remove(transaction, &record)?;
@@ -100,6 +103,10 @@ pub(super) fn end_sessions(
     }
     if count == 0 && !command.family.is_empty() {
         return Err(refuse(RejectionCode::NotFound, "there is no such session"));
+    }
+    if command.revokes_tokens {
+        // A request in flight must not create a successor for one of these tokens.
+        rights_revision::raise(transaction);
     }
     Ok(Done { count, ..Done::default() })
 }
