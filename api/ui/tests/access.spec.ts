@@ -19,7 +19,7 @@ test('people land in their own files, and learn who gets the common ones @long',
   await expect(page.locator('.audience')).toHaveText(COLLEAGUES);
 });
 
-test('a link above a cell shows to its owner, but not to a member', async ({ page, admin }) => {
+test('a link above a cell is listed to its owner, but not to a member', async ({ page, admin }) => {
   const ana = await admin.createUser('Ana');
   const ben = await admin.createUser('Ben');
   const folder = await folderWith(ana, { 'In/deck.txt': '' });

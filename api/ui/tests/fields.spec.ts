@@ -84,7 +84,8 @@ test('the console renames choices, orders and removes fields @long', async ({ pa
   await fill(page.getByRole('dialog'), { Name: status, 'Choice 1': 'Draft', 'Choice 2': 'Final' });
   await inspect(page, 'new-field');
   await submit(page, 'Create field');
-  await store(admin, `${folder}/a.txt`, { [status]: 'Final', legacy: 'high' });
+  const name = (await ownFields(admin))[1].Namespace.replace('usermeta-', '');
+  await store(admin, `${folder}/a.txt`, { [name]: 'Final', legacy: 'high' });
 
   await chooseAction(page, status, 'Edit');
   await submit(page, 'Save field', { 'Choice 2': 'Approved' });
@@ -104,6 +105,11 @@ test('the console renames choices, orders and removes fields @long', async ({ pa
   await chooseAction(page, status, 'Remove field');
   await submit(page, 'Remove field');
   await expect(page.locator('tbody .row-link')).toHaveText(['Priority']);
+  await press(page, 'New field');
+  await submit(page, 'Create field', { Name: status });
+  await page.goto(`/f/${folder}`);
+  await choose(page, 'a.txt', 'Details and tags');
+  await expect(shown(page).getByRole('definition')).toHaveText(['High']);
 });
 
 test('every type is shown, edited and searched, as far as rules allow @long', async ({

@@ -57,3 +57,28 @@ test('a workbook is imported with the groups that it needs', async ({ page, admi
     Attributes: { displayName: 'Jon Kohler' },
   });
 });
+
+test('a colleague’s account gets a newcomer’s address only with a tick', async ({
+  page,
+  admin,
+}) => {
+  const ben = await admin.createUser('Ben');
+  const file = `username,name,email\n${ben.login},Benita Fox,benita@example.org`;
+  await signIn(page, admin, '/admin/people');
+  await press(page, 'Import');
+  const dialog = page.getByRole('dialog');
+  const tick = dialog.getByLabel('Give 1 existing account another email address');
+  await page.getByLabel('CSV file').setInputFiles(onDisk('people.csv', file));
+  await expect(dialog.locator('tbody tr')).toContainText(`Replaces ${ben.name}`);
+  await expect(button(dialog, 'Import people')).toBeDisabled();
+  await inspect(page, 'taken-username');
+  await tick.check();
+  await expect(dialog).toContainText(`Changes the account of ${ben.name}`);
+  await page.getByLabel('CSV file').setInputFiles(onDisk('others.csv', file));
+  await expect(tick).not.toBeChecked();
+  await tick.check();
+  await submit(page, 'Import people');
+  expect(await admin.call('GET', `/a/user/${ben.login}`)).toMatchObject({
+    Attributes: { email: 'benita@example.org' },
+  });
+});

@@ -29,7 +29,8 @@ const linkWith = (owner: Client, Path: string, fields: object, CreatePassword = 
 
 test('a link for viewing shows documents, and offers no download', async ({ page, admin }) => {
   const files = { ...samples('Budget.xlsx', 'Report.pdf'), 'Torn #1.docx': 'torn' };
-  await page.goto((await createLink(admin, await stored(admin, files), ['Preview'])).LinkUrl);
+  const viewing = { Permissions: ['Preview'], ShowsDocuments: true };
+  await page.goto((await linkWith(admin, await stored(admin, files), viewing)).LinkUrl);
   await page.getByRole('link', { name: 'Budget.xlsx' }).click();
   await expect(documentOf(page).getByText('Frames & wax')).toBeVisible();
   await expect(readerOf(page).getByRole('status')).not.toContainText('Download');

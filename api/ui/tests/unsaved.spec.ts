@@ -1,6 +1,7 @@
 import { button, choose, folderWith } from './support/files';
 import { expect, signIn, test } from './support/fixture';
-import { fill, pick, press, submit } from './support/steps';
+import { inspect } from './support/inspect';
+import { fill, goTo, pick, press, submit } from './support/steps';
 
 test('an unsaved password hides the address, and is not dropped silently', async ({
   page,
@@ -55,4 +56,38 @@ test('a cell is not created without a person who was only typed @long', async ({
   await submit(page, 'Create cell');
   for (const person of [ana, ben])
     expect(await person.call('POST', '/a/share/resources', {})).toMatchObject({ Total: 1 });
+});
+
+test('the console drops no edited form and no draft without asking', async ({ page, admin }) => {
+  await signIn(page, admin, '/admin/policies');
+  await goTo(page, 'Settings');
+  const [dialog, mark] = [page.getByRole('dialog'), page.getByText('Not saved yet')];
+  const sharing = page.getByRole('form', { name: 'Sharing' });
+  await sharing.getByLabel('Public links need a password').check();
+  await press(page, 'Save sign-in settings');
+  await expect(page.getByText('Sign-in: settings saved')).toBeVisible();
+  await expect(sharing).toContainText('Not saved yet');
+  await expect(mark).toHaveCount(1);
+  await inspect(page, 'unsaved-form');
+  await page.goBack();
+  await expect(dialog).toContainText('“Sharing”');
+  await submit(page, 'Cancel');
+  await expect(page).toHaveURL('/admin/settings');
+  await expect(sharing.getByLabel('Public links need a password')).toBeChecked();
+  await goTo(page, 'Security policies');
+  await submit(page, 'Discard changes');
+
+  await press(page, 'New rule');
+  await page.getByRole('checkbox', { name: 'Everyone' }).check();
+  await submit(page, 'Try rule', { Name: 'Evenings' });
+  await inspect(page, 'unsaved-draft');
+  await press(page, 'New rule');
+  await expect(dialog).toContainText('“Evenings”');
+  await submit(page, 'Cancel');
+  await goTo(page, 'Office editing');
+  await submit(page, 'Discard changes');
+  await expect(page.getByLabel('Address of the editor')).toBeVisible();
+  await expect(mark).toBeHidden();
+  await fill(page, { 'Address of the editor': 'https://office.example.org' });
+  await expect(mark).toBeVisible();
 });

@@ -68,3 +68,7 @@ export async function debounced<T>(path: string, body: object | undefined, signa
   signal.throwIfAborted();
   return body ? query<T>(path, text, { signal }) : get<T>(path, { signal });
 }
+
+/** Returns a text by which a form's values are compared. An emptied field equals an absent one. */
+export const fingerprintOf = (values: unknown) =>
+  JSON.stringify(values, (_, value: unknown) => value || undefined);

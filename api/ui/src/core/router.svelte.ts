@@ -12,6 +12,8 @@ class Route {
   earlierParts: string[] = [];
   /** True if Back or Forward has led to this path. */
   isRevisited = false;
+  /** This is set while the screen has something unsaved. It returns false to stay. */
+  askToLeave?: () => Promise<boolean>;
 }
 
 export const route = new Route();
@@ -33,12 +35,27 @@ function update(event?: PopStateEvent) {
   route.search = location.search;
 }
 
-addEventListener('popstate', update);
+/** Runs `go` at once, unless it would drop something unsaved. Then the person decides. */
+function leaveFor(url: string, go: () => void, stay?: () => void) {
+  if (!route.askToLeave || new URL(url, location.href).pathname === route.path) return go();
+  void route.askToLeave().then((agrees) => (agrees ? go() : stay?.()));
+}
+
+// Back and Forward cannot be prevented, so staying puts the address back.
+addEventListener('popstate', (event) =>
+  leaveFor(
+    location.href,
+    () => update(event),
+    () => history.pushState(null, '', route.path + route.search),
+  ),
+);
 
 export function navigate(url: string, { replace = false } = {}) {
-  // An entry with a state stands for something that Back closes, which the new address ends too.
-  history[replace || history.state ? 'replaceState' : 'pushState'](null, '', url);
-  update();
+  leaveFor(url, () => {
+    // An entry with a state stands for something that Back closes, which the new address ends too.
+    history[replace || history.state ? 'replaceState' : 'pushState'](null, '', url);
+    update();
+  });
 }
 
 /** Follows a plain click on a link without loading the page again. */

@@ -18,6 +18,8 @@ const PAIRS_PER_REQUEST = 100;
 export interface Arrival {
   item: Item;
   path: string;
+  /** The id of the folder that was chosen for it, so that no other with its path gets it. */
+  folderId?: string;
   /** The label of the merged folder that the item is in. */
   within?: string;
 }
@@ -74,7 +76,12 @@ async function planMerge(folder: Clash, plan: Plan): Promise<Clash[]> {
   const members = (await list(folder.item.path)).items
     // A folder that was once shared can have a bin, which cannot be moved by itself.
     .filter(({ name }) => name !== RECYCLE_BIN)
-    .map((item) => ({ item, path: `${folder.existing.path}/${item.name}`, within: folder.label }));
+    .map((item) => ({
+      item,
+      path: `${folder.existing.path}/${item.name}`,
+      folderId: folder.existing.id,
+      within: folder.label,
+    }));
   const open: Clash[][] = [];
   for (const clash of await findClashes(members, plan))
     open.push(clash.item.isFolder && !clash.obstacle ? await planMerge(clash, plan) : [clash]);

@@ -8,7 +8,7 @@ import { askToAdd } from '../sharing/adding';
 import { takeDropped, uploadDropped } from '../upload/choose';
 import { canPutInCell, isWithin, labelOf, parentOf, pathInTime, type Item } from './item';
 import { list } from './listing';
-import { copy, move } from './transfer';
+import { copy, move, targetAt } from './transfer';
 import { choicesForFiles, choicesForItems, uploadNamesakes } from './top-drop';
 
 const ITEMS = 'application/x-skep-items';
@@ -66,11 +66,12 @@ async function drop(event: DragEvent, folder: string) {
 
   const add = canJoin(items, folder) && (() => askToAdd({ cell, items }));
   if (top) return add ? add() : offer(choicesForItems(top, items));
-  if (event.ctrlKey || event.altKey || items[0].at) return copy(items, folder);
-  if (workspaceOf(items[0].path) === cell) return move(items, folder);
+  const target = await targetAt(folder);
+  if (event.ctrlKey || event.altKey || items[0].at) return copy(items, target);
+  if (workspaceOf(items[0].path) === cell) return move(items, target);
   offer(add ? [{ label: t`Add to the cell`, icon: 'cell', run: add }] : [], [
-    { label: t`Copy here`, icon: 'copy', run: () => copy(items, folder) },
-    { label: t`Move here`, icon: 'move', run: () => move(items, folder) },
+    { label: t`Copy here`, icon: 'copy', run: () => copy(items, target) },
+    { label: t`Move here`, icon: 'move', run: () => move(items, target) },
   ]);
 }
 

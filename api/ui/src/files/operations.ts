@@ -4,6 +4,7 @@ import { pause, post, put, query } from '../core/api';
 import { toast } from '../core/overlays.svelte';
 import type { Schema } from '../core/schema';
 import { t } from '../language/language';
+import { Consent } from '../sharing/publishing';
 import { changed } from './changes';
 import { describe, nameOf, parentOf, splitName, type Item } from './item';
 import { ifMissing, stat } from './listing';
@@ -127,6 +128,7 @@ export const setNote = (items: Item[], Namespace: string, value: string | boolea
   );
 
 export async function restoreVersion(item: Item) {
+  if (!(await new Consent().isGivenFor([item.path]))) return false;
   await change([item], t`Restoring…`, () =>
     batch([{ Type: 'REVERT', Path: item.path, VersionId: item.version }]),
   );

@@ -3,8 +3,9 @@
 import { hasCode, post } from '../core/api';
 import { toast } from '../core/overlays.svelte';
 import { t } from '../language/language';
+import { Consent } from '../sharing/publishing';
 import { changed } from './changes';
-import { deletedFrom, describe, RECYCLE_BIN, type Item } from './item';
+import { deletedFrom, describe, parentOf, RECYCLE_BIN, trailOf, type Item } from './item';
 import { list } from './listing';
 import { change, remove } from './operations';
 import { moveEach } from './transfer';
@@ -34,6 +35,9 @@ function inRestoreOrder(items: Item[]) {
 
 export async function restoreRecycled(chosen: Item[]) {
   const items = inRestoreOrder(chosen);
+  // A folder that is gone is created again in the closest one that exists.
+  const folders = new Set(items.flatMap((item) => trailOf(parentOf(deletedFrom(item)))));
+  if (!(await new Consent().isGivenFor([...folders]))) return;
   const taken: Item[] = [];
   await restore(items).catch(async (error) => {
     if (!hasCode(error, 'already-exists')) throw error;

@@ -18,10 +18,10 @@ const foldersOf = (top: Listing) =>
   top.items.filter(({ isFolder }) => isFolder).slice(0, OFFERED_MAX);
 
 export const choicesForItems = (top: Listing, items: Item[]): MenuEntry[] =>
-  foldersOf(top).map(({ name, path }) => ({
-    label: t`Copy to ${name}`,
+  foldersOf(top).map((folder) => ({
+    label: t`Copy to ${folder.name}`,
     icon: 'copy',
-    run: () => copy(items, path),
+    run: () => copy(items, folder),
   }));
 
 /** Uploads the files that have the name of a listed one, and returns the rest. */

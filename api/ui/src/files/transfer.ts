@@ -8,21 +8,36 @@ import { plural } from '../core/format';
 import { toast } from '../core/overlays.svelte';
 import { workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
+import { Consent } from '../sharing/publishing';
 import { changed } from './changes';
 import { Plan, planFor, type Arrival, type Clash } from './clashes';
 import { describe, labelOf, nameOf, parentOf, pathInTime, type Item } from './item';
-import { list } from './listing';
+import { list, stat } from './listing';
 import { batchIfSame, change, endOfJob, freePath, leaves, remove, runJob } from './operations';
 import { whileSaving } from './pending';
 
 type Verb = 'move' | 'copy';
 
-export function move(chosen: Item[], target: string) {
-  const items = chosen.filter(({ path }) => parentOf(path) !== target);
+/** A folder that the person has chosen, with the id that it had then. */
+export interface Target {
+  path: string;
+  id?: string;
+}
+
+/** Notes which folder has a path now. Somebody who may only add to it cannot look it up. */
+export async function targetAt(path: string): Promise<Target> {
+  const folder = await stat(path).catch((error) => {
+    if (!hasCode(error, 'forbidden')) throw error;
+  });
+  return { path, id: folder?.id };
+}
+
+export function move(chosen: Item[], target: Target) {
+  const items = chosen.filter(({ path }) => parentOf(path) !== target.path);
   return transfer('move', items, target);
 }
 
-export const copy = (items: Item[], target: string) => transfer('copy', items, target);
+export const copy = (items: Item[], target: Target) => transfer('copy', items, target);
 
 /** Moves each item to a path of its own. */
 export const moveEach = (arrivals: Arrival[]) =>
@@ -31,9 +46,12 @@ export const moveEach = (arrivals: Arrival[]) =>
     .finally(() => new Set(arrivals.map(({ path }) => parentOf(path))).forEach(changed));
 
 /** Returns false if the person has cancelled. */
-async function transfer(verb: Verb, items: Item[], target: string) {
+async function transfer(verb: Verb, items: Item[], { path: target, id }: Target) {
+  if (!(await new Consent().isGivenFor([target]))) return false;
   const work = new Transfer(verb);
-  const arrivals = items.map((item) => ({ item, path: `${target}/${item.name}` }));
+  // A workspace cannot be moved, and its id is not that of a folder.
+  const folderId = parentOf(target) ? id : undefined;
+  const arrivals = items.map((item) => ({ item, path: `${target}/${item.name}`, folderId }));
   const plan = await work.run(arrivals).finally(() => changed(target));
   if (!plan) return false;
   const skipped = new Set(plan.skipped.map(({ item }) => item));
@@ -80,13 +98,14 @@ class Transfer {
       item: { ...item, path, name: nameOf(path) },
       path: item.path,
     }));
-    await moveEach(back);
+    const folders = new Set(back.map(({ path }) => parentOf(path)));
+    if (await new Consent().isGivenFor([...folders])) await moveEach(back);
   }
 
   async #carryOut(plan: Plan) {
     await this.#send(plan.free);
-    for (const { item, path } of plan.numbered)
-      await this.#send([{ item, path: await freePath(path, item.isFolder) }]);
+    for (const { item, path, folderId } of plan.numbered)
+      await this.#send([{ item, path: await freePath(path, item.isFolder), folderId }]);
     for (const clash of plan.versions) {
       await addVersion(clash);
       if (this.#verb === 'move') await remove([clash.item], false);
@@ -98,10 +117,13 @@ class Transfer {
   /** Returns the arrivals that are left because they need a job, or met a tolerated refusal. */
   async #moveAtOnce(arrivals: Arrival[], ...tolerated: string[]) {
     if (this.#verb === 'copy' || arrivals.length === 0) return arrivals;
-    const paths = new Map(arrivals.map(({ item, path }) => [item, path]));
+    const byItem = new Map(arrivals.map((arrival) => [arrival.item, arrival]));
     const send = async (some: Item[]) => {
-      await batchIfSame(some, (item) => ({ Type: 'MOVE', Target: paths.get(item) }));
-      for (const item of some) this.moved.set(item, paths.get(item)!);
+      await batchIfSame(some, (item) => {
+        const { path, folderId } = byItem.get(item)!;
+        return { Type: 'MOVE', Target: path, TargetFolderUuid: folderId };
+      });
+      for (const item of some) this.moved.set(item, byItem.get(item)!.path);
     };
     // A move to another workspace may need a long job.
     const isNear = arrivals.every(({ item, path }) => workspaceOf(item.path) === workspaceOf(path));
@@ -125,6 +147,7 @@ class Transfer {
           // With the ids, the job takes no other items that have these paths by then.
           nodeIds: some.map(({ id }) => id),
           target,
+          targetFolderId: group[0].folderId,
           targetParent: keepsName(group[0]),
         }),
       );

@@ -9,23 +9,30 @@
   import IconButton from '../ui/IconButton.svelte';
   import { accessTo, audienceOf, describeAccess, hasOpenLink } from './access';
   import AccessDialog from './AccessDialog.svelte';
+  import { announced } from './publishing';
 
   let { path, workspace, listing }: { path: string; workspace: Workspace; listing?: Listing } =
     $props();
 
   // A list of several roots is no folder, and so has no shares.
-  const id = $derived(listing?.root ? listing.folder.id : '');
+  const id = $derived(listing?.root && listing.folder.path === path ? listing.folder.id : '');
   const found = liveResource(async (signal) =>
-    id ? await accessTo([{ id, path }], signal) : undefined,
+    id ? { id, ...(await accessTo([{ id, path }], signal)) } : undefined,
   );
-  const isPublic = $derived(
-    found.value && (hasOpenLink(found.value) || found.value.isInPublicBucket),
-  );
+  const access = $derived(found.value?.id === id ? found.value : undefined);
+  const isPublic = $derived(access && (hasOpenLink(access) || access.isInPublicBucket));
+
+  $effect(() => {
+    if (!isPublic) return;
+    const line = { path };
+    announced.add(line);
+    return () => announced.delete(line);
+  });
 </script>
 
 <p class={['audience line small', isPublic ? 'is-public' : 'soft']}>
   <Icon small name={isPublic ? 'globe' : 'eye'} />
-  <span class="clip">{found.value ? describeAccess(found.value) : audienceOf(workspace)}</span>
+  <span class="clip">{access ? describeAccess(access) : audienceOf(workspace)}</span>
   <IconButton
     small
     icon="info"
@@ -42,5 +49,14 @@
   }
   .is-public {
     background: var(--warn-soft);
+  }
+  /* A dialog has no rows below it, and needs the whole text. */
+  :global(dialog) .audience {
+    padding: var(--s2) var(--s3);
+    border-radius: var(--radius-2);
+  }
+  :global(dialog) .clip {
+    flex: 1;
+    white-space: normal;
   }
 </style>

@@ -50,7 +50,7 @@
   const formOf = (link?: Link) => ({
     label: link?.Label ?? '',
     permissions: link?.Permissions ?? ['Preview', 'Download'],
-    showsDocuments: link?.ShowsDocuments ?? true,
+    showsDocuments: link?.ShowsDocuments ?? false,
     hasPassword: link?.PasswordRequired ?? false,
     starts: dayOf(link?.AccessStart),
     expires: dayOf(link?.AccessEnd),

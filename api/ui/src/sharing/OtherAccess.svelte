@@ -25,6 +25,9 @@
       ...found.value,
       workspaces: found.value.workspaces.filter(({ id }) => id !== except),
       shares: found.value.shares.filter(({ Uuid }) => Uuid !== except),
+      // The yes or no would count the link that is being edited.
+      isPublic:
+        found.value.isPublic && !found.value.shares.some((it) => it.Uuid === except && isLink(it)),
     },
   );
 

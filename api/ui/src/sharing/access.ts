@@ -4,6 +4,7 @@ import { nowSeconds } from '../core/forms';
 import { session, workspaceOf, type Workspace } from '../core/session.svelte';
 import type { Item } from '../files/item';
 import { t } from '../language/language';
+import { isPublic } from './publishing';
 import { isLink, listShares, type Cell, type Link } from './shares';
 
 const ITEMS_MAX = 20;
@@ -13,6 +14,8 @@ export interface Access {
   workspaces: Workspace[];
   shares: (Cell | Link)[];
   isInPublicBucket: boolean;
+  /** True if a link or bucket covers an item that the person may write to, even a hidden one. */
+  isPublic: boolean;
   /** False after a failure or above a limit. */
   isComplete: boolean;
 }
@@ -23,12 +26,14 @@ export async function accessTo(
   signal: AbortSignal,
 ): Promise<Access> {
   const ids = items.map(({ path }) => workspaceOf(path)?.id);
-  const answers = await Promise.allSettled(
-    items
-      .filter(({ id }) => id)
-      .slice(0, ITEMS_MAX)
-      .map(({ id }) => listShares({ NodeUuid: id, WithAbove: true, Limit: SHARES_MAX }, signal)),
+  const asked = items.filter(({ id }) => id).slice(0, ITEMS_MAX);
+  const exposures = Promise.all(
+    asked.map(({ path }) => isPublic(path, signal).catch(() => undefined)),
   );
+  const answers = await Promise.allSettled(
+    asked.map(({ id }) => listShares({ NodeUuid: id, WithAbove: true, Limit: SHARES_MAX }, signal)),
+  );
+  const arePublic = await exposures;
   const pages = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
   ids.push(...pages.flatMap((page) => page.workspaceIds ?? []));
   const shares = pages.flatMap((page) => page.shares);
@@ -36,7 +41,9 @@ export async function accessTo(
     workspaces: session.workspaces.filter(({ id }) => ids.includes(id)),
     shares: [...new Map(shares.map((share) => [share.Uuid, share])).values()],
     isInPublicBucket: pages.some((page) => page.buckets.some(({ Ended }) => !Ended)),
+    isPublic: arePublic.includes(true),
     isComplete:
+      !arePublic.includes(undefined) &&
       pages.length === items.length &&
       pages.every((page) => page.total <= SHARES_MAX),
   };
@@ -54,6 +61,7 @@ const hasEnded = (share: Cell | Link) =>
   isLink(share) ? share.Ended : (Number(share.AccessEnd) || Infinity) < nowSeconds();
 
 export const hasOpenLink = (access: Access) =>
+  (access.isPublic && !access.isInPublicBucket) ||
   access.shares.some((share) => isLink(share) && !hasEnded(share));
 
 /** Describes the access in sentences, the widest first. */

@@ -1,5 +1,6 @@
 // Finds the files that a person has chosen or dropped.
 
+import { parentOf } from '../files/item';
 import { createFolder } from '../files/operations';
 import { t } from '../language/language';
 import { Destination } from './destination';
@@ -57,6 +58,7 @@ export async function uploadDropped(dropped: Dropped, folder: string) {
       for (const member of members) await walk(member, handle);
       if (members.length > 0) return;
       const path = folder + entry.fullPath;
+      if (!(await destination.hasConsentFor(folder + parentOf(entry.fullPath)))) return;
       if (await destination.isInPlace(path)) await createFolder(path, true);
       else failed.push(entry.fullPath.slice(1));
     } catch {

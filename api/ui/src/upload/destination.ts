@@ -4,9 +4,11 @@
 import { hasCode } from '../core/api';
 import { isWithin, parentOf, trailOf } from '../files/item';
 import { ifMissing, stat } from '../files/listing';
+import { Consent } from '../sharing/publishing';
 
 export class Destination {
   #ids = new Map<string, string>();
+  #consent = new Consent();
 
   /** A resumed upload passes the ids that were above it. Its folder may not exist yet. */
   constructor(
@@ -29,6 +31,11 @@ export class Destination {
       ids.add(id);
     }
     return [...ids];
+  }
+
+  /** Asks the person if a public link covers an item, or a folder on the way to it. */
+  hasConsentFor(path: string) {
+    return this.#consent.isGivenFor(trailOf(path).filter((step) => isWithin(step, this.folder)));
   }
 
   /** Tells whether the folders above a path are still those that were seen there. */

@@ -7,7 +7,7 @@ import type { Choice } from '../files/dialogs/ClashDialog.svelte';
 import { freePath } from '../files/operations';
 import type { Destination } from './destination';
 import type { Source } from './sources';
-import { Transfer, type StreamedFile } from './transfer';
+import { Declined, Transfer, type StreamedFile } from './transfer';
 
 const RUNNING_MAX = 3;
 const DRAW_MS = 250;
@@ -123,6 +123,7 @@ class UploadQueue {
       changed(transfer.path);
       if (!upload.existing) upload.onDone?.(transfer.path);
     } catch (error) {
+      if (error instanceof Declined) this.cancel([upload]);
       upload.error = error;
       outcome = stopping.signal.aborted ? 'queued' : 'failed';
     }

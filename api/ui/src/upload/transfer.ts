@@ -18,7 +18,7 @@ import {
   type RequestOptions,
 } from '../core/api';
 import type { Schema } from '../core/schema';
-import { noteOf, type Item } from '../files/item';
+import { noteOf, parentOf, type Item } from '../files/item';
 import { ifMissing, stat } from '../files/listing';
 import type { Destination } from './destination';
 import { keepSource, type Source } from './sources';
@@ -35,6 +35,9 @@ export interface StreamedFile extends Pick<File, 'name' | 'size' | 'lastModified
   /** Frees its memory until the next read. */
   release(): void;
 }
+
+/** The person will not publish the file. */
+export class Declined extends Error {}
 
 export class Transfer {
   sentBytes = 0;
@@ -87,6 +90,9 @@ export class Transfer {
     // A file that has changed or vanished would otherwise look like a network failure.
     if (this.file instanceof File) await this.file.slice(0, 1).arrayBuffer();
     const headers = await this.#conditions();
+    // The file that is replaced can have a link of its own.
+    if (!(await this.destination.hasConsentFor(this.replaces ? this.path : parentOf(this.path))))
+      throw new Declined();
     try {
       if (this.file.size <= WHOLE_BYTES_MAX) await this.#sendWhole({ ...options, headers });
       else await this.#sendParts({ ...options, headers });

@@ -84,6 +84,7 @@ impl ProxiedCluster {
             .replace("bind :443", &format!("bind {}", self.address))
             .replace("/etc/nginx/fullchain.pem", "api.pem")
             .replace("/etc/nginx/privkey.pem", "api.key")
+            .replace("/var/log/nginx/", "")
             .replace("/etc/haproxy/files.pem", "both.pem")
             .replace("/etc/ssl/certs/ca-certificates.crt", "api.pem");
         for index in 0..3 {
@@ -138,6 +139,8 @@ async fn nginx_passes_all_protocols_but_not_the_metrics() {
     let site = ProxiedCluster::start(1).await;
     let _nginx = site.start_nginx().await;
     site.check(SMALL_MIB).await;
+    let log = fs::read_to_string(site.cluster.root().join("skep.log")).unwrap();
+    assert!(log.contains("PROPFIND") && !log.contains(" /"), "the log has no paths: {log}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -47,6 +47,7 @@
   {confirmation}
   {calls}
   {onsubmit}
+  values={[value]}
   {onclose}
 >
   {#if field?.options}<SelectField

@@ -17,6 +17,7 @@
     audiencesOf,
     freeNameFor,
     policiesOf,
+    randomSuffix,
     typeLabelOf,
     TYPES,
   } from './namespaces';
@@ -30,6 +31,7 @@
   let { field, fields, onclose }: Props = $props();
 
   const stored = field?.stored;
+  const suffix = randomSuffix();
   const firstChoices = field?.choices ?? [{ key: '', value: '' }];
   const form = $state({
     label: field?.label ?? '',
@@ -74,12 +76,7 @@
 
   const calls = $derived.by((): Call[] => {
     const namespace = {
-      Namespace:
-        field?.name ??
-        freeNameFor(
-          form.label,
-          fields.map(({ name }) => name),
-        ),
+      Namespace: field?.name ?? freeNameFor(form.label, suffix),
       Label: form.label.trim(),
       Order: stored?.Order ?? Math.max(0, ...fields.map((it) => it.stored.Order)) + 1,
       Indexable: form.isSearchable,

@@ -47,7 +47,7 @@
         asking({
           label: t`Remove field`,
           name: field.label,
-          text: t`Nobody sees its values any more. They stay stored, and a new field that gets the name ${field.name} in the API shows them again.`,
+          text: t`Nobody sees its values any more. A new field of the same name starts empty.`,
           call: ['PUT', NAMESPACES_PATH, removal],
         }),
       ],

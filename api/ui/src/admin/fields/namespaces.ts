@@ -1,7 +1,7 @@
 // The console's view of a field: its type, its name in the API, and who may see and edit it.
 
 import { randomUuid } from '../../core/forms';
-import { FIELD_PREFIX, TAGS, type Namespace } from '../../files/fields/definitions';
+import { FIELD_PREFIX, type Namespace } from '../../files/fields/definitions';
 import { folded } from '../../files/order';
 import { t } from '../../language/language';
 
@@ -33,7 +33,7 @@ export interface Audiences {
   editors: string;
 }
 
-const STEM_LENGTH_MAX = 48;
+const STEM_LENGTH_MAX = 46;
 
 /** Returns `undefined` for rules that a program has written, and the form could not express. */
 export function audiencesOf({ Policies }: Namespace): Audiences | undefined {
@@ -52,14 +52,13 @@ export const policiesOf = ({ readers, editors }: Audiences) => [
   { Action: 'WRITE', Subject: editors, Effect: 'allow' },
 ];
 
+/** Sets a name apart from those of all removed fields, whose values stay stored under them. */
+export const randomSuffix = () => randomUuid().slice(0, 8);
+
 /** Returns a free name. The server allows only ASCII, so a label may leave nothing of itself. */
-export function freeNameFor(label: string, taken: string[]) {
+export function freeNameFor(label: string, suffix: string) {
   const words = folded(label)
     .replaceAll('ß', 'ss')
     .match(/[a-z\d]+/g);
-  const stem =
-    FIELD_PREFIX + (words?.join('-').slice(0, STEM_LENGTH_MAX) ?? randomUuid().slice(0, 8));
-  let name = stem;
-  for (let number = 2; name === TAGS || taken.includes(name); number++) name = `${stem}-${number}`;
-  return name;
+  return `${FIELD_PREFIX}${words?.join('-').slice(0, STEM_LENGTH_MAX) ?? 'field'}-${suffix}`;
 }

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { get, query } from '../../core/api';
+  import { fingerprintOf } from '../../core/forms';
   import { confirm, toast } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
@@ -15,11 +16,13 @@
   import Command from '../Command.svelte';
   import LinesField from '../sign-in/LinesField.svelte';
   import State from '../State.svelte';
+  import Unsaved from '../Unsaved.svelte';
 
   type Report = Schema<'OfficeReport'>;
   const PATH = '/a/skep/office';
 
   let values = $state<Report['Settings']>();
+  let saved = $state<string>();
   let tested = $state.raw<Report>();
   let error = $state.raw<unknown>();
   let isBusy = $state(false);
@@ -27,6 +30,7 @@
     async (signal) => {
       const report = await get<Report>(PATH, { signal });
       values ??= { ...report.Settings, SkepUrl: report.Settings.SkepUrl || location.origin };
+      saved ??= fingerprintOf(values);
       return report;
     },
     { everyMs: 5000 },
@@ -41,9 +45,11 @@
   }
 
   async function change(sent: Call[]) {
+    const submitted = fingerprintOf(values);
     await send(sent);
+    if (sent[0][0] === 'PUT') saved = submitted;
     await Promise.all([stored.refresh(), refreshWorkspaces()]);
-    toast(t`Settings saved`);
+    toast(t`${t`Office editing`}: settings saved`);
   }
 
   const test = () => attempt(async () => (tested = await query<Report>(`${PATH}/test`, values)));
@@ -109,6 +115,7 @@
         {#if Enabled}<button class="btn" type="button" disabled={isBusy} onclick={switchOff}>
             {t`Switch off`}
           </button>{/if}
+        {#if fingerprintOf(values) !== saved}<Unsaved name={t`Office editing`} />{/if}
       </div>
       <Command {calls} />
     {/snippet}
@@ -119,6 +126,7 @@
   .buttons {
     display: flex;
     flex-wrap: wrap;
+    align-items: center;
     gap: var(--s2);
   }
 </style>

@@ -9,6 +9,7 @@
 <script lang="ts">
   import { untrack, type Snippet } from 'svelte';
   import { get } from '../../core/api';
+  import { fingerprintOf } from '../../core/forms';
   import { toast } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
   import { route } from '../../core/router.svelte';
@@ -17,6 +18,7 @@
   import Problem from '../../ui/Problem.svelte';
   import { refuseIfChanged, send, type Call } from '../calls';
   import Command from '../Command.svelte';
+  import Unsaved from '../Unsaved.svelte';
 
   interface Props {
     title: string;
@@ -28,13 +30,16 @@
 
   let values = $state<object>();
   let shown: object;
+  let saved = $state<string>();
   let error = $state.raw<unknown>();
   const stored = resource(async (signal) => {
     shown = await get<object>(path, { signal });
     values = structuredClone(shown);
+    saved = fingerprintOf(shown);
     return true;
   });
   const calls = $derived<Call[]>([['PUT', path, values]]);
+  const isEdited = $derived(fingerprintOf(values) !== saved);
 
   $effect(() => {
     if (stored.loading) untrack(() => loading.add(path));
@@ -50,7 +55,10 @@
 
   async function save() {
     refuseIfChanged(shown, await get<object>(path));
-    await send(calls);
+    // Anything that is edited during the request is still unsaved.
+    const sent = $state.snapshot(values);
+    await send([['PUT', path, sent]]);
+    saved = fingerprintOf(sent);
     shown = await get<object>(path);
   }
 
@@ -58,7 +66,7 @@
     event.preventDefault();
     error = undefined;
     save().then(
-      () => toast(t`Settings saved`),
+      () => toast(t`${title}: settings saved`),
       (failure) => (error = failure),
     );
   }
@@ -69,7 +77,10 @@
   <Loaded resource={stored}>
     {@render fields(values)}
     <Problem {error} />
-    <div><button class="btn">{action}</button></div>
+    <div class="line wrap">
+      <button class={['btn', { 'btn-main': isEdited }]}>{action}</button>
+      {#if isEdited}<Unsaved name={title} />{/if}
+    </div>
     <Command {calls} />
   </Loaded>
 </form>

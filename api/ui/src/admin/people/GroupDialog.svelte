@@ -33,6 +33,7 @@
   action={group ? t`Save group` : t`Create group`}
   calls={[call]}
   command={commands.join('\n')}
+  values={[name, isApart]}
   {onclose}
 >
   {#if !group}<TextField label={t`Name`} required bind:value={name} />{/if}

@@ -31,6 +31,7 @@
   let file = $state.raw<File>();
   let encoding = $state('');
   let createsGroups = $state(false);
+  let givesAddresses = $state(false);
   /** The number of groups and people that a running import has saved. */
   let saved = $state<number>();
   let isClosed = false;
@@ -41,6 +42,7 @@
     const body = {
       Encoding: encoding,
       AcceptMissingGroups: createsGroups,
+      AcceptNewAddresses: givesAddresses,
       File: await base64Of(file),
     };
     return query<Schema<'skepCheckedImport'>>('/a/skep/people/check-import', body, { signal });
@@ -50,6 +52,9 @@
   const wrong = $derived(rows.filter(({ Problem }) => Problem).length);
   const created = $derived(rows.filter(({ CreateOnly }) => CreateOnly).length);
   const groups = $derived(plan.error ? [] : (plan.value?.MissingGroups ?? []));
+  const readdressed = $derived(
+    plan.error ? [] : (plan.value?.Existing ?? []).filter(({ GetsAddress }) => GetsAddress),
+  );
   const calls = $derived(
     wrong || !checked ? [] : [...groups.map(groupCall), ...rows.map(personCall)],
   );
@@ -122,6 +127,7 @@
   disabled={!calls.length}
   {calls}
   {onsubmit}
+  values={[file?.name]}
   {onclose}
 >
   <CopyBox label={t`Columns`} text={COLUMNS.join()} />
@@ -133,7 +139,8 @@
       accept=".csv,.tsv,.txt,.xlsx,.xls,.ods"
       disabled={saved !== undefined}
       onclick={({ currentTarget }) => (currentTarget.value = '')}
-      onchange={({ currentTarget }) => ([file, encoding] = [currentTarget.files?.[0], ''])}
+      onchange={({ currentTarget }) =>
+        ([file, encoding, givesAddresses] = [currentTarget.files?.[0], '', false])}
     />
   </Field>
   {#if plan.value?.Encoding}<EncodingField used={plan.value.Encoding} bind:chosen={encoding} />{/if}
@@ -144,6 +151,14 @@
       hint={formatList(groups.map((path) => path.slice(1)))}
       disabled={saved !== undefined}
       bind:checked={createsGroups}
+    />
+  {/if}
+  {#if readdressed.length}
+    <Checkbox
+      label={t`Give ${plural(readdressed.length, 'existing account')} another email address`}
+      hint={t`Whoever has the new address can reset the password and open all files. Check below that each is the same person.`}
+      disabled={saved !== undefined}
+      bind:checked={givesAddresses}
     />
   {/if}
   {#if checked}
@@ -159,6 +174,9 @@
     {#if wrong && groups.length && !createsGroups}<Problem
         error={t`Nobody is imported yet. Tick “Create the missing groups”, or correct the file`}
       />
+    {:else if wrong && readdressed.length && !givesAddresses}<Problem
+        error={t`Nobody is imported yet. Give each newcomer a username of their own, or tick the box above`}
+      />
     {:else if wrong}<Problem
         error={t`Nobody is imported yet. Correct ${plural(wrong, 'row')} and choose the file again`}
       />
@@ -167,7 +185,7 @@
         {#if offersInvitations}{t`Next, you can invite the new people by email.`}{/if}
       </Outcome>{/if}
     {#if newcomers.length && mail.value === false}<MailIsOff />{/if}
-    <ImportRows {rows} />
+    <ImportRows {rows} existing={checked.Existing} />
   {/if}
   {#snippet footer()}
     <span class="small soft" role="status">

@@ -92,6 +92,7 @@
   disabled={!mail.value || !chosen.length}
   {calls}
   {onsubmit}
+  values={[...unticked]}
   {onclose}
 >
   {#if mail.value === false}<MailIsOff />{/if}

@@ -11,6 +11,7 @@
   import Problem from '../../ui/Problem.svelte';
   import { send, type Call } from '../calls';
   import Command from '../Command.svelte';
+  import Unsaved from '../Unsaved.svelte';
   import { checkGroup, groupWith, type Draft } from './rules';
   import RuleSentence from './RuleSentence.svelte';
 
@@ -42,7 +43,7 @@
   aria-label={t`Draft`}
   {@attach (box) => void box.scrollIntoView({ block: 'center' })}
 >
-  <h2>{draft.rule.description} <span class="chip chip-flat">{t`draft`}</span></h2>
+  <h2>{draft.rule.description} <Unsaved name={draft.rule.description} /></h2>
   <RuleSentence rule={draft.rule} onclick={onedit} />
   <div class="tried">
     <Icon name="info" small />

@@ -15,6 +15,7 @@
   import Tabs from '../../ui/Tabs.svelte';
   import { skep, type Call } from '../calls';
   import { asking, editing } from '../menu';
+  import { askToDiscard } from '../Unsaved.svelte';
   import DraftRule from './DraftRule.svelte';
   import RuleDialog from './RuleDialog.svelte';
   import { checkGroup, groupWith, KINDS, newDraft, type Draft } from './rules';
@@ -38,8 +39,15 @@
     rules.filter(
       ({ group }) => group.ResourceGroup === kind && group.IsDefault === (source === 'built in'),
     );
-  const edit = (from: Draft) =>
+
+  /** There is only one draft, so that of another rule has to go first. */
+  async function edit(from: Draft) {
+    if (draft && from !== draft) {
+      if (!(await askToDiscard([draft.rule.description]))) return;
+      draft = undefined;
+    }
     openDialog(RuleDialog, { draft: from, ondraft: (edited) => (draft = edited) });
+  }
 
   function removalOf({ group, rule }: Draft) {
     const whole: Call = ['DELETE', `/a/policy/${encodeURIComponent(group.Uuid)}`];

@@ -42,6 +42,7 @@
   title={t`Datasource ${datasource.Name}`}
   action={t`Save datasource`}
   calls={[['POST', `/a/config/datasource/${datasource.Name}`, body]]}
+  values={[policyId, limits]}
   {onclose}
 >
   <SelectField label={t`Versioning policy`} {options} bind:value={policyId} />

@@ -38,6 +38,7 @@
     }),
   ]}
   command={skep('datasource', 'create', name, '--profile', profile, '--quota', quota || 'none')}
+  values={[name, quota, isAutomatic, code]}
   {onclose}
 >
   <div class="two">

@@ -35,6 +35,7 @@
   action={t`Save policy`}
   calls={[['POST', policyPath(policy), { ...policy, Name: name }]]}
   {check}
+  values={[name, policy]}
   {onclose}
 >
   <TextField label={t`Name`} required bind:value={name} />

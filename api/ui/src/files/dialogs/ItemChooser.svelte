@@ -7,7 +7,7 @@
   import IconButton from '../../ui/IconButton.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import { iconOfWorkspace, kindOf, labelOf, parentOf, trailOf, type Item } from '../item';
-  import { list } from '../listing';
+  import { list, type Listing } from '../listing';
   import { BY_NAME, folded, sorted } from '../order';
 
   const SHOWN_MAX = 200;
@@ -19,8 +19,16 @@
     /** The ids that are not offered. */
     except?: string[];
     picked?: Item[];
+    /** Receives the listing of each folder that is opened. */
+    onlisted?: (listing: Listing) => void;
   }
-  let { folder = $bindable(), workspaces, except = [], picked = $bindable() }: Props = $props();
+  let {
+    folder = $bindable(),
+    workspaces,
+    except = [],
+    picked = $bindable(),
+    onlisted,
+  }: Props = $props();
 
   let filter = $state('');
   let input: HTMLInputElement;
@@ -29,8 +37,13 @@
   const hidden = $derived(new Set(except));
   const rows = resource(async (signal): Promise<{ path: string; icon: string; item?: Item }[]> => {
     if (!folder) return workspaces.map((one) => ({ path: one.slug, icon: iconOfWorkspace(one) }));
-    const { items } = await list(folder, { signal, onlyFolders, mayPage: true });
-    return sorted(items, BY_NAME).map((item) => ({ path: item.path, icon: kindOf(item), item }));
+    const listing = await list(folder, { signal, onlyFolders, mayPage: true });
+    if (!signal.aborted) onlisted?.(listing);
+    return sorted(listing.items, BY_NAME).map((item) => ({
+      path: item.path,
+      icon: kindOf(item),
+      item,
+    }));
   });
   const offered = $derived(
     (rows.value ?? []).filter(

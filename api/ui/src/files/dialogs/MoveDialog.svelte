@@ -1,9 +1,10 @@
 <script lang="ts">
   import { session, workspaceOf } from '../../core/session.svelte';
   import { t } from '../../language/language';
+  import AccessLine from '../../sharing/AccessLine.svelte';
   import Dialog from '../../ui/Dialog.svelte';
-  import Outcome from '../../ui/Outcome.svelte';
-  import { describe, labelOf, parentOf, type Item } from '../item';
+  import { describe, parentOf, type Item } from '../item';
+  import type { Listing } from '../listing';
   import { copy, move } from '../transfer';
   import ItemChooser from './ItemChooser.svelte';
 
@@ -16,8 +17,11 @@
   let { verb, items, start, onclose }: Props = $props();
 
   let target = $derived(start);
+  let listing = $state.raw<Listing>();
+  const workspace = $derived(workspaceOf(target));
+  const id = $derived(listing?.folder.path === target ? listing.folder.id : undefined);
   const disabled = $derived(
-    !workspaceOf(target)?.canEdit || (verb === 'move' && target === parentOf(items[0].path)),
+    !workspace?.canEdit || (verb === 'move' && target === parentOf(items[0].path)),
   );
 </script>
 
@@ -26,14 +30,13 @@
   action={verb === 'move' ? t`Move here` : t`Copy here`}
   {disabled}
   {onclose}
-  onsubmit={() => (verb === 'move' ? move : copy)(items, target)}
+  onsubmit={() => (verb === 'move' ? move : copy)(items, { path: target, id })}
 >
   <ItemChooser
     workspaces={session.workspaces.filter(({ canEdit }) => canEdit)}
     except={items.filter(({ at }) => !at).map(({ id }) => id)}
     bind:folder={target}
+    onlisted={(opened) => (listing = opened)}
   />
-  {#if target && workspaceOf(target) !== workspaceOf(items[0].path)}
-    <Outcome>{t`Everyone with access to ${labelOf(target)} will have access.`}</Outcome>
-  {/if}
+  {#if workspace}<AccessLine path={target} {workspace} {listing} />{/if}
 </Dialog>

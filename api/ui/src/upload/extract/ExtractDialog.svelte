@@ -13,9 +13,11 @@
     splitName,
     type Item,
   } from '../../files/item';
+  import type { Listing } from '../../files/listing';
   import { freePath } from '../../files/operations';
   import { decodeNames, NAME_ENCODINGS } from '../../files/preview/archive-names';
   import { t } from '../../language/language';
+  import AccessLine from '../../sharing/AccessLine.svelte';
   import Dialog from '../../ui/Dialog.svelte';
   import EncodingField from '../../ui/EncodingField.svelte';
   import Fold from '../../ui/Fold.svelte';
@@ -33,6 +35,7 @@
   let { item, onclose }: { item: Item; onclose: () => void } = $props();
 
   let parent = $derived(parentOf(item.path));
+  let listing = $state.raw<Listing>();
   let typedName = $state<string>();
   let chosenEncoding = $state('');
 
@@ -61,13 +64,17 @@
     const folder = name.trim();
     if (!folder || folder.includes('/'))
       throw new Error(t`A name can't be empty or contain a slash`);
-    await extract(item, plan!, `${parent}/${folder}`);
+    if (!(await extract(item, plan!, `${parent}/${folder}`))) return false;
     if (!plan?.files.length) toast(t`${item.name} extracted`);
   }
 </script>
 
 {#snippet chooser()}
-  <ItemChooser workspaces={session.workspaces.filter((it) => it.canEdit)} bind:folder={parent} />
+  <ItemChooser
+    workspaces={session.workspaces.filter((it) => it.canEdit)}
+    bind:folder={parent}
+    onlisted={(opened) => (listing = opened)}
+  />
 {/snippet}
 
 <Dialog
@@ -90,6 +97,9 @@
     {#if workspaceOf(item.path)?.canEdit}<Fold label={t`Choose another place`}>
         {@render chooser()}
       </Fold>{:else}{@render chooser()}{/if}
+    {#if canEdit && listing && parent !== parentOf(item.path)}
+      <AccessLine path={parent} workspace={workspaceOf(parent)!} {listing} />
+    {/if}
     {#if encoding !== 'UTF-8' || chosenEncoding}
       <ul class="small anywhere" aria-label={t`Names`}>
         {#each examples as example, index (index)}<li><bdi>{example}</bdi></li>{/each}

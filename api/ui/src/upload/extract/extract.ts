@@ -20,7 +20,10 @@ export const rangesOf =
   (from, length) =>
     readBytes(archive, length, signal, from);
 
-/** Returns once the folders are there and the files are queued. `target` may exist already. */
+/**
+ * Returns once the folders are there and the files are queued, or false if the person will not
+ * publish them. `target` may exist already.
+ */
 export async function extract(archive: Item, { files, emptyFolders }: Plan, target: string) {
   const folders = [target, ...emptyFolders.map((path) => `${target}/${path}`)];
   try {
@@ -29,19 +32,21 @@ export async function extract(archive: Item, { files, emptyFolders }: Plan, targ
   } catch (error) {
     throw worded(error);
   }
+  // With the parent as their destination, all files share one line in the tray.
+  const destination = new Destination(parentOf(target));
+  if (!(await destination.hasConsentFor(target))) return false;
   while (folders.length) {
     const some = folders.splice(0, FOLDERS_PER_REQUEST);
     const Nodes = some.map((Path) => ({ Path, Type: 'COLLECTION' }));
     await post('/a/tree/create', { Nodes, Recursive: true });
   }
   changed(target);
-  // With the parent as their destination, all files share one line in the tray.
-  const destination = new Destination(parentOf(target));
   const read = inBlocks(rangesOf(archive), archive.size);
   for (const { path, member } of files) {
     const file = new ExtractedFile(nameOf(path), new MemberReader(member, read));
     uploads.add(file, destination, `${nameOf(target)}/${path}`);
   }
+  return true;
 }
 
 class ExtractedFile implements StreamedFile {
