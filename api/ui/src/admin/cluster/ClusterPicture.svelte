@@ -47,7 +47,7 @@
 >
   {#each zones as [zone, nodes] (zone)}
     <section class="zone">
-      <h2>{zone || t`No zone`} <span>{plural(nodes.length, 'node')}</span></h2>
+      <h2>{zone ? t`Zone ${zone}` : t`No zone`} <span>{plural(nodes.length, 'node')}</span></h2>
       {#each nodes as node (node.id)}
         {const { name, alive } = $derived(node)}
         {const devices = $derived(devicesByNode.get(node.id) ?? [])}

@@ -53,9 +53,9 @@
           ? t`At most ${countOf(margin.now, margin.domain)}`
           : countOf(margin.now, margin.domain)}
     </p>
-    {#if zones}<p class={['strong', { 'is-bad': !zones.now }]}>
-        {#if zones.now}{t`Any one zone can fail.`}
-        {:else if zones.healthy}{t`A whole zone can fail once everything is back and all data has moved.`}
+    {#if zones}<p class={['strong', !zones.now && (zones.healthy ? 'is-warn' : 'is-bad')]}>
+        {#if zones.now}{t`Or all nodes of any one zone.`}
+        {:else if zones.healthy}{t`No whole zone, until everything is back and all data has moved.`}
         {:else}{t`The cluster doesn’t survive the loss of a whole zone.`}{/if}
       </p>{/if}
     <p class="small soft">
@@ -74,7 +74,7 @@
       {#if usable == null}{t`Unknown`}{:else}{t`${formatBytes(usable)} free`}
         <small>{t`of ${formatBytes(status.room.capacity_bytes)} for files`}</small>{/if}
     </p>
-    <Level value={used} label={t`Used disk space`} bad={used > 0.9} />
+    <Level value={used} label={t`Used room for files`} bad={used > 0.9} />
     {#if limits.length}<p class="small">
         {t`These fill up first, so new disks belong there: ${formatList(limits)}.`}
       </p>{/if}

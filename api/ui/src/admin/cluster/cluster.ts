@@ -72,7 +72,7 @@ export function deviceName(status: Status, id: number) {
 /** Names the hardware that limits the room. */
 export const limitsOf = (status: Status) => [
   ...status.room.limiting_zones.map((zone) => t`Zone ${zone}`),
-  ...status.room.limiting_nodes.map((id) => nameOf(status, id)),
+  ...status.room.limiting_nodes.map((id) => t`Node ${nameOf(status, id)}`),
   ...status.room.limiting_devices.map((id) => deviceName(status, id)),
 ];
 
