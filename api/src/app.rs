@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::editor_memory::EditorMemory;
+use self::failed_uploads::FailedUploads;
 use self::working_memory::WorkingMemory;
 use crate::app::peer_assets::PeerAssets;
 use crate::app::presence::ChatPresence;
@@ -46,6 +47,7 @@ use crate::thumbnails::Thumbnails;
 mod caller;
 pub(crate) mod editor_memory;
 mod errands;
+pub(crate) mod failed_uploads;
 mod key_pair;
 pub(crate) mod peer_assets;
 pub(crate) mod presence;
@@ -157,6 +159,7 @@ struct AppState {
     peer_assets: PeerAssets,
     chat_presence: ChatPresence,
     editor: EditorMemory,
+    failed_uploads: FailedUploads,
 }
 
 impl App {
@@ -169,6 +172,7 @@ impl App {
         let stamp_clock = time_bounds::stamp_clock(Arc::clone(&clock), metadata.clone());
         let authenticator = Authenticator::new(stamp_clock, random.as_ref());
         let connectors = Connectors::new(random.as_ref());
+        let failed_uploads = FailedUploads::new(random.as_ref());
         let memory = WorkingMemory::new(&options);
         let parts = ServiceParts { metadata, chunks, node, clock, random };
         let service = Service::from_parts(parts, memory.results.clone());
@@ -204,6 +208,7 @@ impl App {
             peer_assets: PeerAssets::default(),
             chat_presence: ChatPresence::default(),
             editor: EditorMemory::default(),
+            failed_uploads,
         };
         Self { inner: Arc::new(inner) }
     }
@@ -325,6 +330,10 @@ impl App {
 
     pub(crate) fn editor(&self) -> &EditorMemory {
         &self.inner.editor
+    }
+
+    pub(crate) fn failed_uploads(&self) -> &FailedUploads {
+        &self.inner.failed_uploads
     }
 
     pub(crate) fn thumbnails(&self) -> &Thumbnails {

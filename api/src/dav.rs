@@ -5,6 +5,8 @@
 //!
 //! Source: RFC 4918.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
@@ -15,6 +17,7 @@ use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 use skep_admission::boxed;
 
+use crate::app::failed_uploads::{self, UploadAttempt};
 use crate::app::refusals::Refused;
 use crate::app::{App, Caller};
 use crate::auth::credentials::Credentials;
@@ -24,6 +27,7 @@ use crate::exchange::wire::log;
 use crate::limits;
 use crate::request::body::read_whole;
 use crate::request::context::RequestContext;
+use crate::request::quirks::Quirk;
 use crate::service::files::locks::ConditionCheck;
 use crate::service::paths::user_path::UserPath;
 
@@ -125,6 +129,9 @@ async fn authenticate_in(
     }
     // Other sites may link to files. A form cannot send any of the methods that change them.
     let caller = app.caller_by(&Credentials::from_headers(&parts.headers)?, context).await?;
+    if let Some(attempt) = parts.extensions.get::<Arc<UploadAttempt>>() {
+        attempt.admit(caller.user())?;
+    }
     if caller.sync_folder().has_home() {
         parts.extensions.insert(caller.sync_folder().clone());
     }
@@ -149,6 +156,10 @@ async fn dispatch(
 pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Response, Failure> {
     let path = path::of_request(&parts).map_err(|failure| absent(failure, &parts))?;
     entry::check_selects_no_version(&parts)?;
+    if parts.method == Method::DELETE && Quirk::DeletesAfterFailure.applies(&caller.context().facts)
+    {
+        failed_uploads::check_deletion(&caller, parts.uri.path())?;
+    }
     let caller = if_header::attach_to_caller(caller, &path, &parts)?;
     let has_states = !caller.context().conditions.lists.is_empty();
     if has_states && matches!(parts.method.as_str(), "GET" | "HEAD" | "PROPFIND") {

@@ -61,12 +61,12 @@ use skep_admission::boxed;
 pub(crate) use self::address::Address;
 use self::body::RequestBody;
 use self::call::{Call, Parameters, set_header};
-use self::cec_retries::CecAttempt;
-pub(crate) use self::cec_retries::CecRetries;
+pub(crate) use self::cec_retries::upload_of_cec;
 use self::failure::{S3Result, refuse};
 use self::operation::{OnBucket, OnObject, Operation};
 use self::sign_in::Authenticated;
 use crate::app::App;
+use crate::app::failed_uploads::UploadAttempt;
 use crate::request::context::{RequestContext, Transport};
 
 /// Answers a request for which [`Address::of`] has found an address.
@@ -117,7 +117,7 @@ async fn answer(
         sign_in::sign_in(app, &mut parts, &parameters, &address, context).await?;
     body.signer = signer;
     let address = address.resolved_for(&caller)?;
-    if let Some(attempt) = parts.extensions.get::<Arc<CecAttempt>>() {
+    if let Some(attempt) = parts.extensions.get::<Arc<UploadAttempt>>() {
         attempt.admit(caller.identity().user)?;
     }
     // A presigned URL has all its headers only now.

@@ -146,8 +146,9 @@ async fn serve_until_drained(
         ending: ending.clone(),
     };
     let answered = CancellationToken::new();
-    let mut audit = JoinSet::new();
-    audit.spawn({
+    let mut reporters = JoinSet::new();
+    reporters.spawn(app.clone().report_failed_uploads(answered.clone()));
+    reporters.spawn({
         let (app, answered) = (app.clone(), answered.clone());
         async move { app.refusals().run(answered).await }
     });
@@ -169,9 +170,9 @@ async fn serve_until_drained(
     .await;
     connections.shutdown().await;
     answered.cancel();
-    while let Some(ended) = audit.join_next().await {
+    while let Some(ended) = reporters.join_next().await {
         if let Err(error) = ended {
-            tracing::error!(%error, "the task that writes refusals to the audit log failed");
+            tracing::error!(%error, "a task that reports refusals or failed uploads failed");
         }
     }
     if drained.is_ok() { Drained::All } else { Drained::TimedOut }

@@ -141,6 +141,7 @@ async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Response, Fai
     if address.area == DavArea::Uploads {
         return chunks::serve(caller, &path::decoded(address.below)?, &parts, body).await;
     }
+    refuse_mirroring(&caller, &parts)?;
     match (parts.method.as_str(), path::of_request(&parts)) {
         // On "it exists", a desktop would merge its folder with one that it is not shown.
         ("MKCOL", Ok(path)) if is_workspace_in_home(&caller, address, &path) => {
@@ -151,6 +152,28 @@ async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Response, Fai
         _ => {}
     }
     dav::serve(caller, parts, body).await
+}
+
+/// Keeps a mirror of the home from emptying the other workspaces, which it takes for surplus
+/// folders. It deletes their files or, if it keeps backups, moves them away.
+fn refuse_mirroring(caller: &Caller, parts: &Parts) -> Result<(), Failure> {
+    let Some(home) = caller.sync_folder().home() else { return Ok(()) };
+    if !matches!(parts.method.as_str(), "DELETE" | "MOVE")
+        || !Quirk::RemovesUnknownFiles.applies(&caller.context().facts)
+    {
+        return Ok(());
+    }
+    let Ok(path) = path::of_request(parts) else { return Ok(()) };
+    let stays = parts.method == "MOVE" && path::destination(parts)?.slug() == path.slug();
+    if stays || path.slug() == Some(home.slug.as_str()) {
+        return Ok(());
+    }
+    let why = format!(
+        "{path}: this is not in your personal files, so a mirror of them must not remove it; sync \
+         to the folder {} instead, or remove it at the address /dav",
+        home.name
+    );
+    Err(Failure::new(ErrorCode::Forbidden, why))
 }
 
 /// Returns true if a desktop names a workspace, or the home's alias, at the top of a home.

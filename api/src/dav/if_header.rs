@@ -16,7 +16,7 @@ use super::path;
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::conditions::split_tag;
+use crate::exchange::conditions::{as_issued, split_tag};
 use crate::limits;
 use crate::request::conditions::{RequestConditions, token_of};
 use crate::service::paths::place::Place;
@@ -199,13 +199,10 @@ fn parse_test(text: &str) -> Result<(StateTest, &str), String> {
         .strip_prefix('[')
         .ok_or("expected a token in < and > or an entity tag in [ and ]")?
         .trim_start();
-    let (weak, quoted) = after.strip_prefix("W/").map_or((false, after), |quoted| (true, quoted));
+    let quoted = after.strip_prefix("W/").unwrap_or(after);
     let (tag, after) = split_tag(quoted, ']').ok_or("an entity tag is malformed")?;
     let after = after.trim_start().strip_prefix(']').ok_or("an entity tag has no closing ]")?;
-    // A weak tag never matches. Source: RFC 4918, section 10.4.4.
-    if !weak {
-        tag.clone_into(&mut test.etag);
-    }
+    as_issued(tag).clone_into(&mut test.etag);
     Ok((test, after))
 }
 
@@ -246,7 +243,7 @@ mod tests {
             shown(&format!("<http://here/dav/a> (<{TOKEN}>) ([\"x\"]) </dav/b>(not [\"]>)\"])")),
             ["http://here/dav/a +token", "http://here/dav/a +x", "/dav/b -]>)"]
         );
-        assert_eq!(shown("([W/\"v1\"])"), ["own +"], "a weak tag never matches");
+        assert_eq!(shown("([W/\"v1\"])"), shown("([\"v1\"])"), "a proxy weakens tags");
         assert_eq!(parse(&format!("(<{TOKEN}> Not <{TOKEN}>)")).expect("read").tokens().len(), 2);
     }
 

@@ -11,6 +11,7 @@ use http::{HeaderValue, Method};
 
 use super::{absent, entry, error_response, folder, path, propfind, put};
 use crate::app::visit::Visit;
+use crate::auth::authenticator::LinkSession;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::body::read_whole;
@@ -32,7 +33,7 @@ pub(crate) async fn serve(visit: &Visit, parts: &Parts, body: Body) -> Result<Re
     let (caller, path) = (&visit.caller, visit.path(&below)?);
     match parts.method.as_str() {
         "GET" | "HEAD" => entry::get(caller, &path, parts).await,
-        "PUT" => put::put(caller, &path, parts, body, visitor_marks(visit, &path)).await,
+        "PUT" => put::put(caller, &path, parts, body, marks_without_cookie(visit, &path)).await,
         "MKCOL" => folder::create(caller, &path, parts, body).await,
         "PROPFIND" => {
             let xml = read_whole(body, limits::XML_BODY_BYTES).await?;
@@ -45,21 +46,25 @@ pub(crate) async fn serve(visit: &Visit, parts: &Parts, body: Body) -> Result<Re
     }
 }
 
-/// Returns the marks by which a visitor claims an empty file, as Windows sends one before the
-/// content. The first is for this request, and any may be that of the next.
-///
-/// Only a visitor who has sent no cookie is known by their address and program.
-fn visitor_marks(visit: &Visit, path: &UserPath) -> Vec<Bytes> {
-    let file = format!("{} {path}", visit.link.address);
-    let mark =
-        |who: &[u8], detail: &[u8]| Bytes::copy_from_slice(&hash(&[file.as_bytes(), who, detail]));
+/// Returns the mark by which a session claims an empty file, as Windows sends one before the
+/// content.
+pub(super) fn mark_of(session: &LinkSession, path: &UserPath) -> Bytes {
     // Sessions from one address can have the same visitor's id, but not the same end.
-    let session = mark(&visit.session.visitor, &visit.session.expires_at.to_be_bytes());
+    let end = session.expires_at.to_be_bytes();
+    Bytes::copy_from_slice(&hash(&[path.to_string().as_bytes(), &session.visitor, &end]))
+}
+
+/// Returns the mark that takes precedence for a visitor who has sent no cookie, and so is known
+/// only by their address and program.
+fn marks_without_cookie(visit: &Visit, path: &UserPath) -> Vec<Bytes> {
     if visit.has_returned {
-        return vec![session];
+        return Vec::new();
     }
+    let file = format!("{} {path}", visit.link.address);
     let context = visit.caller.context();
-    vec![mark(context.remote.to_string().as_bytes(), context.facts.user_agent.as_bytes()), session]
+    let remote = context.remote.to_string();
+    let client = [file.as_bytes(), remote.as_bytes(), context.facts.user_agent.as_bytes()];
+    vec![Bytes::copy_from_slice(&hash(&client))]
 }
 
 /// Renders a failure. Each link has its own realm, so clients do not send one link's password to

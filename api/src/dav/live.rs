@@ -15,6 +15,7 @@ use crate::exchange::http_date;
 use crate::exchange::media_type::media_type;
 use crate::exchange::wire::seconds;
 use crate::request::dav_address::DavArea;
+use crate::service::files::bookmarks::is_marked;
 use crate::service::files::locks::SeenLock;
 use crate::service::files::properties::PropertyName;
 use crate::service::files::tree::is_folder;
@@ -52,10 +53,12 @@ pub(super) enum LiveProperty {
     ShareTypes,
     /// The rights that a share of the entry can give, as the bits of the OCS API.
     SharePermissions,
+    /// The caller's bookmark.
+    Favorite,
 }
 
 /// Each property with its namespace and name. `allprop` includes the first [`IN_ALLPROP`].
-const NAMES: [(LiveProperty, &str, &str); 22] = [
+const NAMES: [(LiveProperty, &str, &str); 23] = [
     (LiveProperty::CreationDate, DAV, "creationdate"),
     (LiveProperty::DisplayName, DAV, "displayname"),
     (LiveProperty::ContentLength, DAV, "getcontentlength"),
@@ -78,6 +81,7 @@ const NAMES: [(LiveProperty, &str, &str); 22] = [
     (LiveProperty::HasPreview, NEXTCLOUD, "has-preview"),
     (LiveProperty::ShareTypes, OWNCLOUD, "share-types"),
     (LiveProperty::SharePermissions, COLLABORATION, "share-permissions"),
+    (LiveProperty::Favorite, OWNCLOUD, "favorite"),
 ];
 /// The number of properties that RFC 4918 defines. All others must be requested by name.
 const IN_ALLPROP: usize = 9;
@@ -168,6 +172,9 @@ impl LiveProperty {
             LiveProperty::DataFingerprint => access?.fingerprint.to_string(),
             LiveProperty::HasPreview => (!is_folder && has_thumbnail(name, entry.size)).to_string(),
             LiveProperty::ShareTypes => sharing?.share_types(entry)?.to_owned(),
+            LiveProperty::Favorite => {
+                around.bookmarks.as_ref().map(|_| u8::from(is_marked(entry)))?.to_string()
+            }
             // Reading is 1, adding is 4, and sharing is 16.
             LiveProperty::SharePermissions => {
                 sharing.map(|_| if is_folder { "21" } else { "17" })?.to_owned()

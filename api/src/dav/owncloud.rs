@@ -13,6 +13,7 @@ use crate::error_code::Failure;
 use crate::exchange::conditions::RIGHTS_SUFFIX;
 use crate::exchange::digest::hex;
 use crate::request::dav_address::DavArea;
+use crate::request::quirks::Quirk;
 use crate::service::desktops::is_desktop;
 use crate::service::desktops::workspaces::shares_ids;
 use crate::service::files::tree::is_folder;
@@ -31,6 +32,7 @@ pub(crate) const CHECKSUM_TYPES: [&str; 3] = ["SHA1", "SHA256", "MD5"];
 pub(super) struct WorkspaceAccess {
     ids: FileIds,
     is_desktop: bool,
+    empties_kept_folders: bool,
     shows_file_ids: bool,
     writable_roots: Vec<UserPath>,
     /// A hash of everything besides the tree that decides what a listing shows.
@@ -70,11 +72,15 @@ impl WorkspaceAccess {
     pub(super) fn of(caller: &Caller, path: &UserPath) -> Result<Self, Failure> {
         let (top, mut access) = (caller.place(path.prefix(1))?, Self::of_list(caller)?);
         access.ids = FileIds::of(caller, top.workspace())?;
+        access.empties_kept_folders = Quirk::EmptiesKeptFolders.applies(&caller.context().facts);
         let mut hasher = FileHasher::new();
         hasher.update(&[&access.ids.workspace[..], access.digest.as_bytes()].concat());
         if access.is_desktop {
             // A desktop keeps the letters and ids of a folder's members until this ETag changes.
             hasher.update(format!("desktop {}", access.ids.are_shared).as_bytes());
+        }
+        if access.empties_kept_folders {
+            hasher.update(b"removable roots");
         }
         for root in top.roots(caller.view(), caller.who())? {
             let is_writable = read_only::is_editable(caller, &root);
@@ -116,6 +122,9 @@ impl WorkspaceAccess {
     ///
     /// A desktop gets C and K on every folder, because it deletes what is new in a folder without
     /// them. If the upload is refused instead, it keeps the file and reports an error.
+    ///
+    /// ownCloud's gets D, N and V on a writable workspace and its roots. It then sends one request
+    /// for the whole folder, which is refused. Without them, it would remove each member.
     pub(super) fn permissions(&self, path: &UserPath, entry: &Entry) -> String {
         let most = match self.writable_roots.iter().find(|root| path.is_within(root)) {
             Some(root) if root == path => bits::ADD | bits::CHANGE,
@@ -129,7 +138,10 @@ impl WorkspaceAccess {
             true => letters(bits::ADD, "CK"),
             false => letters(bits::CHANGE, "W"),
         };
-        ["G", letters(bits::REMOVE, "DNV"), writing].concat()
+        let would_be_emptied = self.empties_kept_folders
+            && self.writable_roots.iter().any(|root| root.is_within(path));
+        let removing = if would_be_emptied { "DNV" } else { letters(bits::REMOVE, "DNV") };
+        ["G", removing, writing].concat()
     }
 }
 

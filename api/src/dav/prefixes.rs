@@ -73,8 +73,8 @@ impl Prefixes {
         }
     }
 
-    /// Renders a property that a client has stored. A plain value in one of Nextcloud's namespaces,
-    /// such as `oc:favorite`, loses the prefixes of that client.
+    /// Renders a property that a client has stored. A plain value in one of Nextcloud's namespaces
+    /// loses the prefixes of that client.
     pub(super) fn stored(self, name: &PropertyName, element: &str) -> String {
         if self == Self::Nextcloud
             && self.bound_to(&name.namespace).is_some()

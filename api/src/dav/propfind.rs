@@ -41,6 +41,7 @@ use crate::request::quirks::Quirk;
 use crate::service::content::quota::Usage;
 use crate::service::desktops::closed_folders::subfolders_at_best;
 use crate::service::desktops::is_desktop;
+use crate::service::files::bookmarks::Bookmarks;
 use crate::service::files::listing::{FolderReader, ListRequest};
 use crate::service::files::locks::LocksBelow;
 use crate::service::files::properties::{PropertyName, properties_of};
@@ -379,6 +380,12 @@ impl PropertyWriter {
         }
         if self.needs_links() {
             item.around.sharing = LinkMarks::of(caller, path)?.map(Arc::new);
+        }
+        if self.has(LiveProperty::Favorite)
+            && let Some(bookmarks) = Bookmarks::of(caller, path)?
+        {
+            Box::pin(bookmarks.mark(std::slice::from_mut(&mut item.entry))).await?;
+            item.around.bookmarks = Some(Arc::new(bookmarks));
         }
         Ok(item)
     }

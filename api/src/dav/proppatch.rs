@@ -1,7 +1,8 @@
 //! PROPPATCH, which changes all properties of a request atomically.
 //!
 //! Live properties are read-only, except for the display name and the modification time, under the
-//! names that Windows and rclone use.
+//! names that Windows and rclone use. `oc:favorite` is the caller's own bookmark, which is set
+//! last, and needs no right to write.
 //!
 //! Source: RFC 4918, section 9.2.
 
@@ -23,6 +24,7 @@ use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
 use crate::error_code::Failure;
 use crate::exchange::{conditions, http_date};
+use crate::service::files::bookmarks;
 use crate::service::files::locks::{ConditionCheck, LockAccess};
 use crate::service::files::properties::{PropertyChange, PropertyName, PropertyPatch};
 use crate::service::files::tree::StatRequest;
@@ -34,6 +36,7 @@ const PROTECTED: &str = "<D:error><D:cannot-modify-protected-property/></D:error
 #[derive(Clone, Debug, Default)]
 struct PropertyUpdate {
     patch: PropertyPatch,
+    bookmark: Option<bool>,
     /// All properties that the request mentions.
     names: BTreeSet<PropertyName>,
     /// The properties that clients may not change.
@@ -94,6 +97,13 @@ impl PropertyUpdate {
                     }
                 }
             }
+            Some(LiveProperty::Favorite) => match property.text().unwrap_or_default().trim() {
+                "1" | "true" if is_set => self.bookmark = Some(true),
+                "" | "0" | "false" => self.bookmark = Some(false),
+                _ => {
+                    self.invalid.insert(name);
+                }
+            },
             Some(_) => {
                 self.protected.insert(name);
             }
@@ -133,7 +143,6 @@ pub(super) async fn proppatch(
     xml: Bytes,
 ) -> Result<Response, Failure> {
     refuse_workspace(path)?;
-    let proof = caller.at::<WriteTree>(path)?;
     let condition = conditions::for_change(&parts.headers)?;
     let repeatable = caller.context().repeatable.as_ref().map(|request| request.with(&xml));
     let read = xml::read(xml, PropertyUpdate::of).await;
@@ -142,12 +151,19 @@ pub(super) async fn proppatch(
         .ok()
         .filter(|update| update.protected.is_empty() && update.invalid.is_empty());
     if let Some(update) = possible {
-        let patch = PropertyPatch { condition, ..update.patch.clone() };
-        let context = context(caller).repeatable(repeatable);
-        caller.service().patch_properties(proof, patch, &context).await?;
+        let bookmark = update.bookmark.map(|it| bookmarks::change(caller, path, it)).transpose()?;
+        if bookmark.is_none() || update.names.len() > 1 || condition.is_some() {
+            let patch = PropertyPatch { condition, ..update.patch.clone() };
+            let context = context(caller).repeatable(repeatable);
+            caller.service().patch_properties(caller.at(path)?, patch, &context).await?;
+        }
+        if let Some(step) = bookmark {
+            Box::pin(caller.service().batch(vec![step], &caller.context().once())).await?;
+        }
     } else {
         // Nothing will be changed, but a missing entry, a lock or a failed precondition is reported
         // in preference to errors in the body.
+        let proof = caller.at::<WriteTree>(path)?;
         caller
             .service()
             .stat(caller.at::<ReadTree>(path)?, StatRequest::default(), &context(caller))

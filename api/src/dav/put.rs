@@ -1,19 +1,23 @@
 //! PUT, which uploads a file as a stream.
 
 use axum::body::Body;
+use axum::extract::Request;
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use bytes::Bytes;
-use http::StatusCode;
 use http::request::Parts;
+use http::{Method, StatusCode};
 
 use super::owncloud::FileIds;
 use super::path::Mount;
-use super::refuse_root;
+use super::{link, refuse_root};
 use crate::app::Caller;
+use crate::app::failed_uploads::WatchedUpload;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::put_headers::{DescribedUpload, MTIME};
-use crate::request::dav_address::DavArea;
+use crate::request::context::RequestContext;
+use crate::request::dav_address::{DavAddress, DavArea};
 use crate::request::headers::find;
+use crate::request::quirks::Quirk;
 use crate::service::content::PutResult;
 use crate::service::paths::user_path::UserPath;
 
@@ -23,7 +27,7 @@ pub(super) async fn put(
     path: &UserPath,
     parts: &Parts,
     body: Body,
-    visitor_marks: Vec<Bytes>,
+    mut visitor_marks: Vec<Bytes>,
 ) -> Result<Response, Failure> {
     refuse_root(path)?;
     if parts.uri.path().ends_with('/') {
@@ -34,9 +38,24 @@ pub(super) async fn put(
     }
     let mut upload = DescribedUpload::of(&parts.headers)?;
     upload.request.recursive = creates_parents(caller, path, parts);
+    if let Some(session) = caller.who().link_session() {
+        visitor_marks.push(link::mark_of(session, path));
+    }
     upload.visitor_marks = visitor_marks;
     let put = upload.store(caller, path, body).await?;
     written(caller, path, parts, &put)
+}
+
+/// Describes a request if it is rclone's upload of a whole file.
+pub(crate) fn upload_of_rclone(
+    request: &Request,
+    context: &RequestContext,
+) -> Option<WatchedUpload> {
+    let path = request.uri().path();
+    let is_watched = request.method() == Method::PUT
+        && Quirk::DeletesAfterFailure.applies(&context.facts)
+        && DavAddress::of(path).is_some_and(|it| matches!(it.area, DavArea::Plain | DavArea::Sync));
+    is_watched.then(|| WatchedUpload::ThenDeletion { path: path.to_owned() })
 }
 
 /// Returns true if an upload asks for its missing folders, and the policies allow MKCOL for each.

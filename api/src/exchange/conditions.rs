@@ -3,6 +3,9 @@
 //! The conditions of a read are evaluated here. Those of a write become part of its command and are
 //! evaluated when the command is applied.
 //!
+//! Clients set modification times, and a move brings its own, so an earlier time does not mean an
+//! unchanged file. A date therefore matches only the time that it equals.
+//!
 //! Source: RFC 9110, section 13.
 
 use http::HeaderMap;
@@ -50,6 +53,24 @@ pub(crate) struct Validators<'a> {
     pub etag: &'a str,
     /// The modification time, in seconds since the Unix epoch.
     pub modified: u64,
+    /// The time in microseconds at which the content arrived at its name. If it is given, a date
+    /// that precedes neither time matches too, as S3's clients expect.
+    pub arrived_at: Option<u64>,
+}
+
+impl Validators<'_> {
+    fn is_unchanged_since(self, date: u64) -> bool {
+        let is_later = self.arrived_at.is_some_and(|at| at <= date.saturating_mul(1_000_000));
+        date == self.modified || (is_later && date > self.modified)
+    }
+}
+
+/// Returns a tag without what a compressing proxy adds. Skep issues no such tags, so for a change
+/// they can only mean the version that the client has read.
+pub(crate) fn as_issued(tag: &str) -> &str {
+    let tag = tag.trim().trim_start_matches("W/").trim_matches('"');
+    let mut endings = ["-gzip", "-br", "-zstd", "-deflate"].into_iter();
+    endings.find_map(|ending| tag.strip_suffix(ending)).unwrap_or(tag)
 }
 
 /// Converts the conditional headers of a write to a precondition for its command.
@@ -58,15 +79,7 @@ pub(crate) fn for_change(headers: &HeaderMap) -> Result<Option<Precondition>, Fa
     match tags(headers, &IF_MATCH)? {
         Some(EntityTags::Any) => condition.must_exist = true,
         Some(EntityTags::Some(tags)) => {
-            // `If-Match` uses strong comparison, so a list of only weak tags can never match.
-            condition.etags_any =
-                tags.into_iter().filter(|tag| !tag.weak).map(|tag| tag.text).collect();
-            if condition.etags_any.is_empty() {
-                return Err(Failure::new(
-                    ErrorCode::PreconditionFailed,
-                    "If-Match: only strong entity tags can match",
-                ));
-            }
+            condition.etags_any = tags.iter().map(|tag| as_issued(&tag.text).to_owned()).collect();
         }
         // In a command, 0 means no condition, so the epoch itself becomes its first second.
         None => {
@@ -77,7 +90,7 @@ pub(crate) fn for_change(headers: &HeaderMap) -> Result<Option<Precondition>, Fa
     match tags(headers, &IF_NONE_MATCH)? {
         Some(EntityTags::Any) => condition.must_not_exist = true,
         Some(EntityTags::Some(tags)) => {
-            condition.etags_none = tags.into_iter().map(|tag| tag.text).collect();
+            condition.etags_none = tags.iter().map(|tag| as_issued(&tag.text).to_owned()).collect();
         }
         None => {}
     }
@@ -99,7 +112,7 @@ pub(crate) fn for_read(
         Some(tags) if !matches(&tags, false) => return Ok(ReadDecision::Failed),
         Some(_) => {}
         None if date(headers, &IF_UNMODIFIED_SINCE)
-            .is_some_and(|since| current.modified > since) =>
+            .is_some_and(|since| !current.is_unchanged_since(since)) =>
         {
             return Ok(ReadDecision::Failed);
         }
@@ -109,7 +122,7 @@ pub(crate) fn for_read(
         Some(tags) if matches(&tags, true) => ReadDecision::NotModified,
         Some(_) => ReadDecision::Proceed,
         None if date(headers, &IF_MODIFIED_SINCE)
-            .is_some_and(|since| current.modified <= since) =>
+            .is_some_and(|since| current.is_unchanged_since(since)) =>
         {
             ReadDecision::NotModified
         }
@@ -196,7 +209,7 @@ mod tests {
 
     use super::{ReadDecision, Validators, for_change, for_read, if_range_matches};
 
-    const NOW: Validators<'_> = Validators { etag: "v1", modified: 784_111_777 };
+    const NOW: Validators<'_> = Validators { etag: "v1", modified: 784_111_777, arrived_at: None };
     const THEN: &str = "Sun, 06 Nov 1994 08:49:37 GMT";
     const BEFORE: &str = "Sun, 06 Nov 1994 08:49:36 GMT";
 
@@ -245,10 +258,9 @@ mod tests {
             condition("if-unmodified-since", "Thu, 01 Jan 1970 00:00:00 GMT").unmodified_since,
             1
         );
-        assert_eq!(condition("if-match", "\"a\", W/\"b\"").etags_any, ["a"]);
+        assert_eq!(condition("if-match", "\"a\", W/\"b\"").etags_any, ["a", "b"]);
         assert_eq!(condition("if-unmodified-since", THEN).unmodified_since, 784_111_777);
         assert_eq!(for_change(&HeaderMap::new()), Ok(None));
-        assert!(for_change(&headers(&[("if-match", "W/\"b\"")])).is_err());
     }
 
     #[test]

@@ -53,7 +53,7 @@ pub(crate) async fn file_response(
     context: &RequestContext,
 ) -> Result<Response, Failure> {
     let (etag, modified, size) = (file.etag(), seconds(file.mtime()), file.size());
-    let current = Validators { etag: &etag, modified };
+    let current = Validators { etag: &etag, modified, arrived_at: None };
     let mut headers = response_headers(&file, &etag, disposition);
     match for_read(request, current)? {
         ReadDecision::Proceed => {}

@@ -24,6 +24,22 @@ pub enum PeerRequest {
         /// The log index that the asking node knows.
         after: u64,
     },
+    /// Reports uploads whose clients may follow a failure with a harmful request.
+    FailedUploads(Vec<UploadReport>),
+}
+
+/// An upload that has failed, or has been running for a while.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct UploadReport {
+    pub(crate) path_hash: [u8; 32],
+    /// The number by which all nodes know the attempt.
+    pub(crate) tag: u64,
+    /// A hash of the client's address and user agent.
+    pub(crate) client: [u8; 32],
+    pub(crate) user: Option<[u8; 16]>,
+    pub(crate) whole_length: u64,
+    /// True if the attempt no longer counts.
+    pub(crate) is_settled: bool,
 }
 
 /// The nodes that are responding.

@@ -16,6 +16,8 @@ pub(crate) enum Quirk {
     StopsWhenUnavailable,
     /// It can sign in by OAuth. Others that get the offer no longer ask for a password.
     OAuthOffer,
+    /// If a local folder is gone that it may not delete, it deletes the members instead.
+    EmptiesKeptFolders,
     /// It sends some saves as a deletion and an upload.
     DeletesBeforeSaving,
     /// Its users report that it connects very slowly if it is told the free space.
@@ -24,6 +26,10 @@ pub(crate) enum Quirk {
     FolderRedirect,
     /// Its sync lists one level at a time, and deletes whatever it finds.
     SyncsByLevels,
+    /// It mirrors a folder by removing whatever its source lacks, even if it never had that.
+    RemovesUnknownFiles,
+    /// It deletes the path after a failed upload.
+    DeletesAfterFailure,
     /// It creates folders that may exist, without saying so.
     CreatesExistingFolders,
     /// It exits with success even if its copy job has failed.
@@ -52,7 +58,10 @@ const CLIENTS: &[KnownClient] = &[
         mark: Mark::AnyOf(&["mirall"]),
         quirks: &[Quirk::MirrorsListings, Quirk::LastingFileIds, Quirk::StopsWhenUnavailable],
     },
-    KnownClient { mark: Mark::AllOf(&["mirall/", "ownCloud"]), quirks: &[Quirk::OAuthOffer] },
+    KnownClient {
+        mark: Mark::AllOf(&["mirall/", "ownCloud"]),
+        quirks: &[Quirk::OAuthOffer, Quirk::EmptiesKeptFolders],
+    },
     KnownClient {
         mark: Mark::AnyOf(&[
             "Nextcloud-android",
@@ -69,8 +78,14 @@ const CLIENTS: &[KnownClient] = &[
         quirks: &[Quirk::DeletesBeforeSaving, Quirk::NoFreeSpace],
     },
     KnownClient { mark: Mark::AnyOf(&["davfs2"]), quirks: &[Quirk::DeletesBeforeSaving] },
-    KnownClient { mark: Mark::Prefix("lftp"), quirks: &[Quirk::FolderRedirect] },
-    KnownClient { mark: Mark::AnyOf(&["rclone"]), quirks: &[Quirk::SyncsByLevels] },
+    KnownClient {
+        mark: Mark::Prefix("lftp"),
+        quirks: &[Quirk::FolderRedirect, Quirk::RemovesUnknownFiles],
+    },
+    KnownClient {
+        mark: Mark::AnyOf(&["rclone"]),
+        quirks: &[Quirk::SyncsByLevels, Quirk::RemovesUnknownFiles, Quirk::DeletesAfterFailure],
+    },
     // `cec`, Cells' command line client.
     KnownClient {
         mark: Mark::AnyOf(&["cells-client"]),

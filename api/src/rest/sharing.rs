@@ -23,6 +23,7 @@ use utoipa::OpenApi;
 use super::messages::{DoneResponse, PolicyMessage, SentNode};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::conditions::as_issued;
 use crate::exchange::route_table::{RouteTable, get, patch, post, put};
 use crate::exchange::wire::{RestResult, answer};
 use crate::limits;
@@ -97,7 +98,7 @@ async fn share_to_change(
 }
 
 fn check_if_match(headers: &HeaderMap, share: &Share) -> Result<(), Failure> {
-    if headers.get(IF_MATCH).is_some_and(|sent| sent != "*" && *sent != etag(share)) {
+    if headers.get(IF_MATCH).is_some_and(|sent| sent != "*" && !is_etag_of(share, sent)) {
         let why = "the share has changed since you read it; reload it and try again";
         return Err(Failure::new(ErrorCode::PreconditionFailed, why));
     }
@@ -109,7 +110,7 @@ fn check_if_match(headers: &HeaderMap, share: &Share) -> Result<(), Failure> {
 fn sent_revision(sent: &str, headers: &HeaderMap, was: Option<&Share>) -> Result<String, Failure> {
     let Some(share) = was else { return Ok(String::new()) };
     check_revision(sent, share.record.changed_at)?;
-    let is_matched = headers.get(IF_MATCH).is_some_and(|sent| *sent == etag(share));
+    let is_matched = headers.get(IF_MATCH).is_some_and(|sent| is_etag_of(share, sent));
     Ok(if is_matched { share.record.changed_at.to_string() } else { sent.to_owned() })
 }
 
@@ -145,6 +146,10 @@ fn scope_named(share_type: &str) -> Result<Option<WorkspaceScope>, Failure> {
 
 fn etag(share: &Share) -> String {
     format!("\"{}\"", share.record.changed_at)
+}
+
+fn is_etag_of(share: &Share, sent: &http::HeaderValue) -> bool {
+    sent.to_str().is_ok_and(|sent| as_issued(sent) == as_issued(&etag(share)))
 }
 
 async fn card_response(caller: &Caller, share: &Share) -> RestResult {

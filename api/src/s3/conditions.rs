@@ -12,7 +12,7 @@ use super::call::{header, number, set_header};
 use super::failure::{S3Result, refuse};
 use super::object::etag_of;
 use crate::app::Caller;
-use crate::exchange::conditions::{ReadDecision, Validators, for_read};
+use crate::exchange::conditions::{ReadDecision, Validators, as_issued, for_read};
 use crate::exchange::http_date;
 use crate::exchange::wire::seconds;
 use crate::service::objects::{self, ObjectPath};
@@ -89,9 +89,7 @@ impl<'a> ExpectedObject<'a> {
 
     fn compare(&self, current: &CurrentRecord) -> S3Result<()> {
         let etag = etag_of(current);
-        let lists = |tags: &str| {
-            tags == "*" || tags.split(',').any(|it| it.trim_matches([' ', '"']) == etag)
-        };
+        let lists = |tags: &str| tags == "*" || tags.split(',').any(|it| as_issued(it) == etag);
         if !self.etags.is_none_or(lists)
             || self.etags_not.is_some_and(lists)
             || self.size.is_some_and(|size| size != current.size)

@@ -116,6 +116,7 @@ async fn remove(
     }
     let removal = async {
         let object = address.source(caller)?;
+        objects::write_scope::check(caller, &object.path).await?;
         let object_id = version.and_then(|it| object_id::of_version(&it.0));
         let bypass_governance = object_id.is_some() && object_lock::bypasses_governance(call);
         let mut wanted = RemoveKey { object_id, bypass_governance, ..RemoveKey::default() };

@@ -73,7 +73,12 @@ impl StoredObject {
     }
 
     pub(super) fn validators(&self) -> Validators<'_> {
-        Validators { etag: &self.etag, modified: seconds(self.mtime) }
+        let arrived_at = match &self.file {
+            Some(file) if file.version.version == file.entry.version => file.entry.changed_at,
+            Some(file) => file.version.created_at,
+            None => self.mtime,
+        };
+        Validators { etag: &self.etag, modified: seconds(self.mtime), arrived_at: Some(arrived_at) }
     }
 
     /// Returns the parts in which the object was uploaded through S3, if any.

@@ -24,6 +24,7 @@ use super::request_span::SpanFields;
 use super::responder::{RequestSource, Responder};
 use super::routing::{Routes, state_length};
 use super::{early_body, health, long_location, old_level, response_budget};
+use crate::app::failed_uploads::UploadAttempt;
 use crate::app::refusals::Refused;
 use crate::app::{App, remote_or_unspecified};
 use crate::auth::gate::admit_stranger;
@@ -43,7 +44,7 @@ use crate::request::facts::{facts_of, path_fact, path_without_secrets};
 use crate::request::headers::find;
 use crate::request::read_ids::ReadIds;
 use crate::request::sync_request::SyncRequest;
-use crate::{limits, metrics, s3};
+use crate::{dav, limits, metrics, s3};
 
 static REQUEST_ID: HeaderName = HeaderName::from_static(REQUEST_ID_HEADER);
 
@@ -53,7 +54,6 @@ pub(super) struct Middleware {
     routes: Routes,
     allowance: LogAllowance,
     random: RandomStock,
-    cec_retries: Arc<s3::CecRetries>,
     guesses: GroupGuesses,
 }
 
@@ -75,7 +75,6 @@ impl Middleware {
             routes,
             allowance: LogAllowance::default(),
             random,
-            cec_retries: Arc::default(),
             guesses: GroupGuesses::default(),
         })
     }
@@ -100,7 +99,7 @@ impl Middleware {
             Err(failure) => return RestFailure(failure).into_response(),
         };
         context.connection = source.connection;
-        let cec_attempt = self.cec_retries.begin(app, s3_address.as_ref(), &mut request, &context);
+        let attempt = watch_upload(app, s3_address.as_ref(), &mut request, &context);
         let read_ids = ReadIds::default();
         let has_whole_body = early_body::receive(&mut request, &read_ids).await;
         let target = destination(&request).to_vec();
@@ -140,7 +139,7 @@ impl Middleware {
         if context.is_signed_in() {
             self.guesses.learn(&guess, &read_ids.into_first_groups());
         }
-        if let Some(attempt) = cec_attempt {
+        if let Some(attempt) = attempt {
             attempt.answered(&response);
         }
         if let Some(Refused(failure)) = response.extensions_mut().remove() {
@@ -184,6 +183,22 @@ impl Middleware {
         context.awaits_continue = request.headers().contains_key(EXPECT);
         Ok((context, s3_address))
     }
+}
+
+/// Notes an upload whose client does harm after a failure, and adds it to the request's extensions.
+fn watch_upload(
+    app: &App,
+    s3_address: Option<&s3::Address>,
+    request: &mut Request,
+    context: &RequestContext,
+) -> Option<Arc<UploadAttempt>> {
+    let upload = match s3_address {
+        Some(address) => s3::upload_of_cec(address, request, context),
+        None => dav::put::upload_of_rclone(request, context),
+    };
+    let attempt = UploadAttempt::begin(app, upload?, context);
+    request.extensions_mut().insert(Arc::clone(&attempt));
+    Some(attempt)
 }
 
 fn add_common_headers(app: &App, version: Version, id: &str, response: &mut Response) {

@@ -29,6 +29,10 @@ impl App {
                 }
                 PeerRequest::Thumbnail(job) => self.thumbnails().make(&job).await,
                 PeerRequest::Search(call) => self.search().answer_peer(&call).await,
+                PeerRequest::FailedUploads(reports) => {
+                    self.failed_uploads().hear(reports, self.service().now_micros());
+                    Ok(Bytes::new())
+                }
                 PeerRequest::Applied { group, after } => {
                     let waiting = applied::wait_here(self.service(), GroupId(group), after);
                     Ok(self

@@ -18,6 +18,7 @@ mod scoped;
 pub(crate) mod spelling;
 mod unlisted;
 pub(crate) mod versioned;
+pub(crate) mod write_scope;
 
 use std::collections::BTreeMap;
 

@@ -23,6 +23,7 @@ use crate::service::content::extras::PutExtras;
 use crate::service::content::multipart::{
     self, Multipart, MultipartId, MultipartOptions, PartRecord,
 };
+use crate::service::objects::write_scope;
 use crate::service::paths::user_path::UserPath;
 
 /// The name that stands for all parts together.
@@ -43,7 +44,7 @@ pub(super) async fn serve(
         if matches!(found, Ok(Some(_))) {
             return Err(Failure::new(ErrorCode::AlreadyExists, "this upload is already open"));
         }
-        let place = staging_place(&caller, parts)?;
+        let place = staging_place(&caller, parts).await?;
         multipart::open(&caller.continued(), id, &place, MultipartOptions::default()).await?;
         return Ok(StatusCode::CREATED.into_response());
     }
@@ -77,17 +78,22 @@ pub(super) async fn serve(
 
 /// Returns the place whose datasource and quotas hold the parts. Version 1 names its target only at
 /// the end, so its parts wait under the largest quota, and preferably in the personal files.
-fn staging_place(caller: &Caller, parts: &Parts) -> Result<UserPath, Failure> {
+async fn staging_place(caller: &Caller, parts: &Parts) -> Result<UserPath, Failure> {
     if parts.headers.contains_key("destination") {
         return path::destination(parts);
     }
-    let roomiest = caller.roots::<WriteContent>()?.into_iter().max_by_key(|root| {
+    let mut roots = caller.roots::<WriteContent>()?;
+    roots.sort_by_cached_key(|root| {
         let limits = root.quotas().into_iter().map(|quota| quota.bytes_max);
         let room = limits.filter(|bytes| *bytes != 0).min().unwrap_or(u64::MAX);
         (room, root.subject().home().is_some(), !root.subject().is_share())
     });
-    let none = || Failure::new(ErrorCode::Forbidden, "you may not write to any workspace");
-    Ok(roomiest.ok_or_else(none)?.subject().path().clone())
+    while let Some(roomiest) = roots.pop() {
+        if let Some(path) = write_scope::paths_in(caller, roomiest.subject()).await?.pop() {
+            return path.parse();
+        }
+    }
+    Err(Failure::new(ErrorCode::Forbidden, "you may not write to any workspace"))
 }
 
 async fn put_part(

@@ -448,3 +448,44 @@ async fn reused_login_gets_an_empty_personal_folder() {
     );
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn conditions_see_an_older_file_and_look_through_a_proxy() {
+    let node = Node::start().await;
+    let file = "/dav/common-files/f";
+    let object = "/io/common-files/f";
+    let token = node.token().await;
+    let status = async |method: &str, path: &str, name: &str, value: &str| {
+        let request = Request::builder().method(method).uri(path).header(name, value);
+        let request = request.header("authorization", format!("Bearer {token}"));
+        node.send(request.body(Body::empty()).expect("a request")).await.status.as_u16()
+    };
+    node.dav("PUT", "/dav/common-files/old", &[("x-oc-mtime", "1000000000")], "old").await;
+    node.dav("PUT", file, &[], "new").await;
+    let seen = node.dav("HEAD", file, &[], "").await.header("last-modified").to_owned();
+    node.dav("MOVE", "/dav/common-files/old", &[("destination", file)], "").await;
+    let own = node.dav("HEAD", file, &[], "").await.header("last-modified").to_owned();
+    for path in [file, object] {
+        assert_eq!(status("GET", path, "if-modified-since", &seen).await, 200, "{path}");
+        assert_eq!(status("GET", path, "if-unmodified-since", &seen).await, 412, "{path}");
+        assert_eq!(status("GET", path, "if-modified-since", &own).await, 304, "{path}");
+    }
+    let later = "Fri, 01 Jan 2100 00:00:00 GMT";
+    assert_eq!(status("GET", object, "if-modified-since", later).await, 304);
+    assert_eq!(status("PUT", file, "if-unmodified-since", &seen).await, 412);
+    assert_eq!(status("PUT", file, "if-unmodified-since", &own).await, 204);
+
+    for (path, name, form) in [
+        (file, "if-match", "W/\"#\""),
+        (file, "if-match", "\"#-gzip\""),
+        (file, "if", "([W/\"#\"])"),
+        (object, "if-match", "W/\"#\""),
+    ] {
+        let head = Request::head(path).header("authorization", format!("Bearer {token}"));
+        let head = node.send(head.body(Body::empty()).expect("a request")).await;
+        let tag = form.replace('#', head.header("etag").trim_matches('"'));
+        assert!(status("PUT", path, name, &tag).await < 300, "{path} {tag}");
+        assert_eq!(status("PUT", path, name, &tag).await, 412, "{path} {tag}");
+    }
+    node.stop().await;
+}

@@ -46,6 +46,7 @@ use tower::ServiceExt;
 
 use crate::test_clock::TestClock;
 
+mod peer;
 mod port;
 mod spread;
 

@@ -22,6 +22,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::log;
 use crate::ports::BodyError;
 use crate::service::content::quota::Usage;
+use crate::service::files::bookmarks::Bookmarks;
 use crate::service::files::listing::FolderReader;
 use crate::service::files::tree::is_folder;
 use crate::service::paths::user_path::UserPath;
@@ -50,6 +51,7 @@ pub(in crate::dav) struct Surroundings {
     pub(in crate::dav) usage: Option<Usage>,
     pub(in crate::dav) access: Option<Arc<WorkspaceAccess>>,
     pub(in crate::dav) sharing: Option<Arc<LinkMarks>>,
+    pub(in crate::dav) bookmarks: Option<Arc<Bookmarks>>,
     /// The name of a stub in a home. Its slug may belong to another workspace by now.
     pub(in crate::dav) shown_as: Option<UserPath>,
 }
@@ -156,7 +158,10 @@ impl Members {
                 let path = member_path(&self.top, folder, &entry.name)?;
                 return Ok(Some(ListedEntry { path, entry, around: self.around.clone() }));
             }
-            let Some(page) = Box::pin(folder.next_page()).await? else { break };
+            let Some(mut page) = Box::pin(folder.next_page()).await? else { break };
+            if let Some(bookmarks) = &self.around.bookmarks {
+                Box::pin(bookmarks.mark(&mut page)).await?;
+            }
             self.page = page.into_iter();
         }
         let Some((name, id)) = self.unseen.pop_first() else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! `ListMultipartUploads` and `ListParts`. A caller sees only their own uploads.
+//! `ListMultipartUploads` and `ListParts`. A caller sees only their own uploads in scope.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +15,7 @@ use crate::s3::failure::S3Result;
 use crate::s3::list::{ListOptions, roots, sent_key};
 use crate::s3::{lifecycle, xml};
 use crate::service::content::multipart;
+use crate::service::objects::write_scope;
 
 pub(in crate::s3) async fn uploads(call: &Call) -> S3Result {
     let options = ListOptions::of(call, "max-uploads")?;
@@ -74,8 +75,11 @@ pub(in crate::s3) async fn uploads(call: &Call) -> S3Result {
 
 async fn all_uploads(call: &Call) -> S3Result<Vec<MultipartRecord>> {
     let (mut uploads, mut asked) = (Vec::new(), BTreeSet::new());
+    let is_scoped = !call.caller.identity().scopes.is_empty();
+    let mut scopes = Vec::new();
     for root in roots(call)? {
         let place = root.proof.subject();
+        scopes.extend(write_scope::paths_in(&call.caller, place).await?);
         if asked.insert((place.id(), place.datasource())) {
             let found = multipart::all_at(&call.caller.continued(), place).await?;
             uploads.extend(found.into_iter().map(|upload| upload.record));
@@ -83,6 +87,7 @@ async fn all_uploads(call: &Call) -> S3Result<Vec<MultipartRecord>> {
     }
     // The others belong to sync clients.
     uploads.retain(|upload: &MultipartRecord| upload.id == upload.version);
+    uploads.retain(|upload| !is_scoped || write_scope::is_in(&scopes, &upload.path));
     Ok(uploads)
 }
 

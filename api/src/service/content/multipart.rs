@@ -5,6 +5,7 @@
 //! - A part is durable when it is acknowledged. It is freed only if it is replaced or its upload
 //!   ends, never because a request fails or a completion is refused.
 //! - Only its owner finds an upload, and each write checks the owner's rights again.
+//! - A token with scopes opens and finds only the uploads whose path they cover.
 
 mod completion;
 
@@ -29,6 +30,7 @@ use crate::app::Caller;
 use crate::auth::rights::WriteContent;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::ByteStream;
+use crate::service::objects::write_scope;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::{command_of, id_bytes, required};
@@ -77,6 +79,7 @@ pub(crate) async fn open(
     }
     let (service, context) = (caller.service(), caller.context().aside());
     let mut proof = caller.at::<WriteContent>(path)?;
+    write_scope::check(caller, path).await?;
     service.ensure_home(&mut proof, &context).await?;
     let (pin, _found) = service.take_pin(&mut proof, &context).await?;
     let pin = service.loosened(pin, proof.subject(), &context).await?;
@@ -123,7 +126,9 @@ pub(crate) async fn find_in(
     id: MultipartId,
 ) -> Result<Option<Multipart>, Failure> {
     let mut found = ask(caller, datasource, Asked::Upload(id.bytes())).await?;
-    Ok(found.uploads.pop().map(|record| Multipart { datasource, record }))
+    let Some(record) = found.uploads.pop() else { return Ok(None) };
+    let is_covered = write_scope::covers(caller, &record.path).await?;
+    Ok(is_covered.then_some(Multipart { datasource, record }))
 }
 
 /// Returns the caller's uploads in the workspace and datasource of a place, without their options.

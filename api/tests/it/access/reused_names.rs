@@ -95,7 +95,7 @@ async fn a_denial_survives_a_save_at_any_address_and_with_any_pause() {
                     office.node.skip_seconds(16).await;
                 }
                 let step = step.replace("/D/", &format!("/{folder}/"));
-                office.play_with("rclone", address, &step).await;
+                office.play_with("gvfs/1.50", address, &step).await;
                 office.play(&office.bob, &format!("GET ~/{file} 404")).await;
             }
             assert_eq!(office.text(&file).await, "new");

@@ -20,7 +20,7 @@ use crate::people_fixtures::text_of;
 pub(super) enum Protocol {
     Rest,
     Dav,
-    /// The addresses of sync clients, as rclone uses them.
+    /// The addresses of sync clients, as a library uses them.
     Sync,
     /// Those addresses, as Nextcloud's desktop client uses them.
     Desktop,
@@ -74,7 +74,7 @@ impl<'a> Client<'a> {
         let agent = match via {
             Protocol::Rest => "Mozilla/5.0",
             Protocol::Dav => "curl/8.14.1",
-            Protocol::Sync => "rclone/v1.73.0",
+            Protocol::Sync => "python-requests/2.32",
             Protocol::Desktop => "Mozilla/5.0 (Linux) mirall/3.16.7 (Nextcloud)",
             Protocol::S3 => "aws-cli/2.31.0",
         };

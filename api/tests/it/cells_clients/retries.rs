@@ -23,12 +23,16 @@ struct Uploader<'a> {
 }
 
 impl Uploader<'_> {
-    async fn send(&self, length: usize, body: Body) -> TestResponse {
+    fn request(&self, length: usize, body: Body) -> Request<Body> {
         let request = Request::put(format!("/io/common-files/{}?x-id=PutObject", self.name))
             .header("x-pydio-bearer", self.token)
             .header("user-agent", self.agent)
             .header("content-length", length);
-        self.node.send(request.body(body).expect("a request")).await
+        request.body(body).expect("a request")
+    }
+
+    async fn send(&self, length: usize, body: Body) -> TestResponse {
+        self.node.send(self.request(length, body)).await
     }
 
     async fn put(&self, length: usize) -> u16 {
@@ -105,5 +109,22 @@ async fn every_kind_of_failure_counts() {
         status = retry => assert_eq!(status, 400),
     }
     cec.must_send_whole(9_000).await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failure_and_its_end_count_on_other_nodes() {
+    let node = Node::start().await;
+    let admin = node.admin().await;
+    let peer = node.peer();
+    let cec = Uploader { node: &node, token: &admin.token, agent: CEC, name: "f" };
+    let repaired = Uploader { name: "g", ..cec };
+    assert_eq!(peer.send(repaired.request(9_000, "x".into())).await, 400);
+    assert_eq!(peer.send(repaired.request(9_000, "x".repeat(9_000).into())).await, 200);
+    assert_eq!(peer.send(cec.request(9_000, "x".into())).await, 400);
+    node.eventually("the report", async || cec.put(1).await == 400).await;
+    cec.must_send_whole(9_000).await;
+    assert_eq!(repaired.put(1).await, 200);
+    peer.stop().await;
     node.stop().await;
 }

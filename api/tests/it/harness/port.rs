@@ -34,20 +34,26 @@ pub(crate) struct FakePort {
     pub(crate) converted: Mutex<Vec<usize>>,
     /// The calls to peers wait while this is true. Each open call is one of its receivers.
     pub(crate) peers_held: tokio::sync::watch::Sender<bool>,
+    /// The gateway that gets the reports of failed uploads.
+    pub(crate) listener: Option<App>,
 }
 
 impl Node {
     pub(crate) async fn start_behind(port: Arc<FakePort>) -> Self {
         let node = Self::start().await;
+        let app = node.app_behind(port);
+        Self { router: skep_api::server::routes(app.clone()), app, ..node }
+    }
+
+    pub(super) fn app_behind(&self, port: Arc<FakePort>) -> App {
         let parts = AppParts {
-            metadata: node.metadata.clone(),
-            chunks: node.chunks.clone(),
+            metadata: self.metadata.clone(),
+            chunks: self.chunks.clone(),
             node: port,
-            clock: node.clock.port(),
+            clock: self.clock.port(),
             random: Arc::new(OsRandom),
         };
-        let app = App::new(parts, AppOptions::default());
-        Self { router: skep_api::server::routes(app.clone()), app, ..node }
+        App::new(parts, AppOptions::default())
     }
 }
 
@@ -137,6 +143,9 @@ impl NodePort for FakePort {
     fn ask_peer(&self, node: NodeId, request: PeerRequest) -> BoxFuture<'_, Option<Bytes>> {
         Box::pin(async move {
             self.peers_held.subscribe().wait_for(|held| !held).await.ok()?;
+            if matches!(request, PeerRequest::FailedUploads(_)) {
+                return self.listener.as_ref()?.answer_peer(request).await.ok();
+            }
             let PeerRequest::Asset(path) = request else { return None };
             Some(self.peers.lock().ok()?.get(&node)?.get(&path).cloned().unwrap_or_default())
         })

@@ -46,33 +46,51 @@ impl MountedLink {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_visitor_fills_only_their_own_empty_file_and_only_once() {
-    for permissions in [&["Upload"][..], &["Upload", "Download"]] {
-        let drive = MountedLink::on(Node::start().await, permissions).await;
-        let long = "x".repeat(9_000);
-        for (who, text) in [
-            (WINDOWS, ""),
-            (FINDER, ""),
-            (FINDER, ""),
-            (FINDER, "second"),
-            (WINDOWS, long.as_str()),
-            (WINDOWS, "third"),
-        ] {
-            drive.put(who, "t", text).await;
-        }
-        assert_eq!(drive.texts("t").await, [long.as_str(), "second", "third"]);
-
-        // These two have the same address and program.
-        let same = ("accept", "*/*");
-        let one = drive.put(same, "u", "").await;
-        let other = drive.put(same, "v", "v").await;
-        drive.put(cookie(&other), "u", "").await;
-        drive.put(cookie(&one), "u", "one").await;
-        drive.put(same, "u", "no cookie").await;
-        drive.put(cookie(&one), "u", "again").await;
-        drive.put(cookie(&other), "u", "other").await;
-        assert_eq!(drive.texts("u").await, ["one", "other", "no cookie", "again"]);
-        drive.office.close().await;
+    let drive = MountedLink::on(Node::start().await, &["Upload"]).await;
+    let long = "x".repeat(9_000);
+    for (who, text) in [
+        (WINDOWS, ""),
+        (FINDER, ""),
+        (FINDER, ""),
+        (FINDER, "second"),
+        (WINDOWS, long.as_str()),
+        (WINDOWS, "third"),
+    ] {
+        drive.put(who, "t", text).await;
     }
+    assert_eq!(drive.texts("t").await, [long.as_str(), "second", "third"]);
+
+    // These two have the same address and program.
+    let same = ("accept", "*/*");
+    let one = drive.put(same, "u", "").await;
+    let other = drive.put(same, "v", "v").await;
+    drive.put(cookie(&other), "u", "").await;
+    drive.put(cookie(&one), "u", "one").await;
+    drive.put(same, "u", "no cookie").await;
+    drive.put(cookie(&one), "u", "again").await;
+    drive.put(cookie(&other), "u", "other").await;
+    assert_eq!(drive.texts("u").await, ["one", "other", "no cookie", "again"]);
+    drive.office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_visitor_who_sees_a_file_is_told_that_it_cannot_be_saved() {
+    let drive = MountedLink::on(Node::start().await, &["Upload", "Download"]).await;
+    let refused = async |who: (&str, &str), text: &str| {
+        let path = format!("{}/dav/t", drive.link.url);
+        assert_eq!(drive.office.node.visit("PUT", &path, &[who], text).await.status, 403);
+    };
+    drive.put(WINDOWS, "t", "").await;
+    refused(FINDER, "another's").await;
+    drive.put(WINDOWS, "t", "").await;
+    drive.put(WINDOWS, "t", "first").await;
+    refused(WINDOWS, "second").await;
+    refused(WINDOWS, "").await;
+    assert_eq!(drive.texts("t").await, ["first"]);
+
+    drive.office.deny(&drive.office.ana, &format!("{PLANS}/t")).await;
+    drive.put(WINDOWS, "t", "hidden names are numbered").await;
+    drive.office.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -197,3 +197,33 @@ async fn an_id_leads_only_its_readers_to_a_file() {
     worker.stop().await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_favourite_is_the_bookmark_of_whoever_sets_it() {
+    let node = Node::start().await;
+    let ana = Phone::of(&node, "ana").await;
+    let bob = Phone::of(&node, "bob").await;
+    ana.expect(201, "PUT ~/common-files/f", "x").await;
+    let grant = json!({"Login": "ana", "Workspace": "common-files", "Permission": "r"});
+    node.call_as(&node.admin().await, "PUT", "/a/skep/grant", grant).await;
+    let names = "xmlns='DAV:' xmlns:o='http://owncloud.org/ns'";
+    let set = async |phone: &Phone<'_>, value: u8| {
+        let set = format!("<set><prop><o:favorite>{value}</o:favorite></prop></set>");
+        let update = format!("<propertyupdate {names}>{set}</propertyupdate>");
+        phone.expect(207, "PROPPATCH ~/common-files/f", &update).await;
+    };
+    let has = async |phone: &Phone<'_>, path: &str| {
+        let question = format!("<propfind {names}><prop><o:favorite/></prop></propfind>");
+        let listing = phone.expect(207, &format!("PROPFIND ~/{path}"), &question).await;
+        listing.text().contains("<oc:favorite>1<")
+    };
+    set(&ana, 1).await;
+    assert!(!has(&bob, "common-files").await);
+    set(&bob, 0).await;
+    assert!(has(&ana, "common-files").await && has(&ana, "common-files/f").await);
+    let listed = ana.expect(200, "POST /a/user-meta/bookmarks", "{}").await;
+    assert!(listed.text().contains("common-files/f"), "{}", listed.text());
+    set(&ana, 0).await;
+    assert!(!has(&ana, "common-files").await);
+    node.stop().await;
+}

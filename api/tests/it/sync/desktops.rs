@@ -1,6 +1,7 @@
 //! Tests the answers on which it depends whether a desktop client keeps its unsent work.
 
 mod home;
+mod mirrors;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

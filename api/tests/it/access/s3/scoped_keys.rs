@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{Office, texts_of};
+use super::{Office, request, texts_of};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_key_lists_its_folder_and_keeps_it() {
@@ -37,5 +37,46 @@ async fn a_key_lists_its_folder_and_keeps_it() {
     office.enable_versioning().await;
     office.expect_s3(ana, "PUT pics/d/t1/a y 200\nPUT pics/top y 200").await;
     check("/pics?versions", 200, "d/t1/a d/t1/a d/t3/e").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_key_reaches_no_upload_and_deletes_no_key_outside_its_folder() {
+    let office = Office::with_bucket().await;
+    let Office { node, ana, .. } = &office;
+    office.expect_s3(ana, "PUT pics/a/f x 200\nPUT pics/ab/f x 200").await;
+    let scopes = [format!("node:{}:rw", office.id("pics/a").await)];
+    let (app, _) = office.with_token(ana, json!({"Scopes": scopes})).await;
+    let own = office.begin_parts("pics/a/new/big").await;
+    let other = office.begin_parts("pics/ab/big").await;
+    assert_eq!(texts_of(&office.sdk(&app, "GET /pics?uploads", "").await, "Key"), ["a/new/big"]);
+    let script = format!(
+        "PUT {own}&partNumber=1 x 200
+         PUT {other}&partNumber=1 x 404
+         GET {other} 404
+         DELETE {other} 404
+         POST pics/ab/big?uploads 403
+         POST pics/a/big?uploads 200
+         DELETE pics/ab/f 403
+         DELETE pics/ab/none 403
+         DELETE pics/none/ 403
+         DELETE common-files/none 403
+         DELETE pics/a/none/f 204
+         DELETE pics/a/f 204"
+    );
+    office.expect_s3(&app, &script).await;
+    office.expect_s3(ana, &format!("GET {other} 200\nGET pics/ab/f 200")).await;
+
+    // Chunks that name no target wait inside the token's scope.
+    for (who, method, name, status) in [
+        (ana, "MKCOL", "1", 201),
+        (&app, "DELETE", "1", 404),
+        (&app, "MKCOL", "2", 201),
+        (&app, "PUT", "2/1", 201),
+    ] {
+        let address = format!("/remote.php/dav/uploads/ana/{name}");
+        let answer = node.send(request(&who.token, method, &address, "")).await;
+        assert_eq!(answer.status, status, "{method} {name}: {}", answer.text());
+    }
     office.node.stop().await;
 }

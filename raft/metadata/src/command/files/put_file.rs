@@ -91,6 +91,7 @@ fn prepare_target(
     target: &mut Target,
     command: &PutFile,
 ) -> Result<(), Stop> {
+    visitor_file::refuse_save(transaction, target, command)?;
     if command.keep_both && target.existing.take().is_some() {
         let folder = target.folder.entry;
         target.name =

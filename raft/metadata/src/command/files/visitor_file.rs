@@ -1,21 +1,23 @@
 //! Lets a link's visitor fill the empty file with which a mounted drive begins an upload.
 //!
 //! Invariant: a visitor only ever supersedes an empty, recent version with their own mark. In any
-//! other case the upload becomes a new file, so no refusal tells what has become of the empty one.
+//! other case the upload becomes a new file, unless the visitor can see what has its name. So no
+//! refusal tells more than a listing.
 
 use std::collections::BTreeSet;
 
 use crate::command::past::recycle::{free_number, numbered};
 use crate::keys::{CurrentKey, Descending, VersionKey};
+use crate::level::Level;
 use crate::state::access::reach;
 use crate::state::files::path::Located;
 use crate::state::files::tree::Target;
 use crate::state::files::{lock, precondition};
-use crate::state::rejection::Stop;
+use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
-use crate::wire::meta::v1::{PutFile, VersionRecord};
+use crate::wire::meta::v1::{PutFile, RejectionCode, VersionRecord};
 
 /// The number of later uploads of the same name behind which an empty file is still found.
 const LATER_UPLOADS: u64 = 16;
@@ -70,6 +72,23 @@ pub(crate) fn reclaim(
         }
     }
     Ok(false)
+}
+
+/// Refuses a drive's upload to a name that its visitor sees. A numbered copy would look like a
+/// successful save.
+pub(crate) fn refuse_save(
+    transaction: &Transaction<'_>,
+    target: &Target,
+    command: &PutFile,
+) -> Result<(), Stop> {
+    let is_of_drive = !command.visitor_marks.is_empty() && transaction.level() >= Level::FIVE;
+    if let Some(existing) = target.existing.as_ref().filter(|_| is_of_drive)
+        && transaction.sight().trail(existing)?.allows(bits::READ)
+    {
+        let why = "a link's visitors cannot replace a file; save it under another name";
+        return Err(refuse(RejectionCode::Forbidden, why));
+    }
+    Ok(())
 }
 
 /// Returns the names that a recent upload to the target may have got. The search for a free number

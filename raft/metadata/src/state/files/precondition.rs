@@ -1,6 +1,7 @@
 //! Preconditions such as ETags and fences, evaluated atomically with the change that they guard.
 
 use crate::keys::ByIdKey;
+use crate::level::Level;
 use crate::state::access::path_pin;
 use crate::state::files::path::Located;
 use crate::state::files::{entry, lock};
@@ -64,10 +65,16 @@ fn check_entry(
             return Err(failed(format!("the entry still has the ETag {etag}")));
         }
     }
-    if condition.unmodified_since != 0
-        && existing.current.mtime / 1_000_000 > condition.unmodified_since
-    {
-        return Err(failed("the entry was modified after the given time"));
+    if condition.unmodified_since != 0 {
+        // A condition names the epoch as its first second.
+        let modified = (existing.current.mtime / 1_000_000).max(1);
+        if modified > condition.unmodified_since {
+            return Err(failed("the entry was modified after the given time"));
+        }
+        // An older file may have taken the place of the one that the client has seen.
+        if modified < condition.unmodified_since && transaction.level() >= Level::FIVE {
+            return Err(failed("the entry has another modification time than the given one"));
+        }
     }
     if condition.notes_unchanged_since != 0 {
         let record = transaction.get(&ByIdKey { entry: existing.entry })?.unwrap_or_default();
