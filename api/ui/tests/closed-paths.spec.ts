@@ -1,5 +1,6 @@
 import { button, folderWith } from './support/files';
 import { expect, signIn, test } from './support/fixture';
+import { inspect } from './support/inspect';
 import { chooseAction, fill, pick, press, submit } from './support/steps';
 
 test('the path of a blocked file can be closed @long', async ({ page, admin }) => {
@@ -52,6 +53,7 @@ test('the block of a deleted file is listed with its path @long', async ({ page,
   await chooseAction(page, 'Common Files', 'Access');
   const entry = page.getByRole('listitem').filter({ hasText: Path });
   await expect(entry).toContainText('also applies to new items with this path');
+  await inspect(page, 'deleted-file');
   await press(entry, 'Remove this entry');
   await submit(page, 'Remove entry');
   await admin.put(Path, 'open');

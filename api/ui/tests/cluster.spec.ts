@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { button, folderWith } from './support/files';
 import { checkAccessibility, expect, signIn, test, unique } from './support/fixture';
+import { inspect } from './support/inspect';
 import { chooseAction, fill, goTo, press, submit } from './support/steps';
 
 test('the node that serves the page turns red when it is killed, and the page goes on', async ({
@@ -14,6 +15,7 @@ test('the node that serves the page turns red when it is killed, and the page go
     .getByRole('region', { name: 'Can fail without an outage' })
     .locator('.big');
   await expect(tolerance).toHaveText('1 node');
+  await inspect(page, 'overview');
 
   await cluster.kill(0);
   await expect(page.getByRole('article', { name: 'Node n1, offline' })).toHaveClass(/is-dead/);

@@ -95,6 +95,21 @@ test('the audit log follows a file through a cell and a link, with names @long',
   await inspect(page, 'audit');
 });
 
+test('the audit log shows a changed value before and after @long', async ({ page, admin }) => {
+  const ana = await admin.createUser('Ana');
+  const [was, is] = ['old', 'new'].map((word) => `${unique(word)}@example.org`);
+  for (const email of [was, is])
+    await admin.call('PUT', `/a/user/${ana.login}`, { Attributes: { email } });
+  await signIn(page, admin, '/admin/audit');
+  const line = page.locator('tbody tr').filter({ hasText: ana.login }).first();
+  await expect(line).toContainText(/email/i);
+  await inspect(page, 'audit-list');
+  await line.click();
+  const changes = page.getByRole('list', { name: 'Changes' });
+  await expect(changes.getByRole('definition')).toHaveText([was, is]);
+  await inspect(page, 'audit-changes');
+});
+
 test('a workspace gets a plain address and a chosen folder @long', async ({ page, admin }) => {
   const name = (await folderWith(admin)).split('/')[1];
   await signIn(page, admin, '/admin/workspaces');

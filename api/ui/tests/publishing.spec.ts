@@ -61,6 +61,22 @@ test('a new version and a restore ask too @long', async ({ page, admin }) => {
   await expect(dialog).toContainText('Press is public');
 });
 
+test('a copy from the past asks before it joins a public folder @long', async ({ page, admin }) => {
+  const folder = await folderWith(admin, { offer: 'draft' });
+  await admin.put(`${folder}/offer`, 'clean');
+  await createLink(admin, folder, ['Download']);
+  await signIn(page, admin, `/f/${folder}`);
+  await press(page, 'Previous change');
+  await expect(page.getByText('1 changed')).toBeVisible();
+  await choose(page, 'offer', 'Restore…');
+  await page.getByLabel('As a copy').check();
+  const dialogs = page.getByRole('dialog');
+  await press(dialogs, 'Restore');
+  await press(dialogs.filter({ hasText: 'is public' }), 'Cancel');
+  await expect(dialogs).toHaveCount(0);
+  expect((await admin.send('GET', `/a/tree/stat/${folder}/offer (2)`)).status).toBe(404);
+});
+
 test('nothing goes into a folder that has taken the chosen name @long', async ({ page, admin }) => {
   for (const verb of ['Move', 'Copy']) {
     const folder = await folderWith(admin, { 'Out/a': '', pay: '' });

@@ -49,7 +49,7 @@ const canJoin = (items: Item[], folder: string) =>
   items.length > 0 &&
   items.every((item) => canPutInCell(item) && !isWithin(item.path, folder));
 
-async function drop(event: DragEvent, folder: string) {
+async function drop(event: DragEvent, folder: string, id?: string) {
   const [items, data, cell] = [dragged, event.dataTransfer!, workspaceOf(folder)];
   const files = data.types.includes(ITEMS) ? undefined : takeDropped(data);
   const top = parentOf(folder) ? undefined : await topLevelOf(folder);
@@ -66,7 +66,7 @@ async function drop(event: DragEvent, folder: string) {
 
   const add = canJoin(items, folder) && (() => askToAdd({ cell, items }));
   if (top) return add ? add() : offer(choicesForItems(top, items));
-  const target = await targetAt(folder);
+  const target = id ? { path: folder, id } : await targetAt(folder);
   if (event.ctrlKey || event.altKey || items[0].at) return copy(items, target);
   if (workspaceOf(items[0].path) === cell) return move(items, target);
   offer(add ? [{ label: t`Add to the cell`, icon: 'cell', run: add }] : [], [
@@ -81,9 +81,17 @@ async function topLevelOf(slug: string) {
   return first && !first.root ? list(slug) : undefined;
 }
 
-/** Makes an element stand for a folder. `onLinger` runs when something is held over it. */
+interface DropOptions {
+  /** The id of the folder that the element shows. */
+  id?: string;
+  /** This runs when something is held over the element. */
+  onLinger?: () => void;
+}
+
+/** Makes an element stand for a folder. */
 export const dropTarget =
-  (folder: string | undefined, onLinger?: () => void) => (element: HTMLElement) => {
+  (folder: string | undefined, { id, onLinger }: DropOptions = {}) =>
+  (element: HTMLElement) => {
     if (!folder) return;
     let timer: number | undefined;
     function leave() {
@@ -102,7 +110,7 @@ export const dropTarget =
       leave();
       if (event.defaultPrevented || !accepts(event, folder)) return;
       event.preventDefault();
-      void report(t`The items couldn't be dropped here`, () => drop(event, folder));
+      void report(t`The items couldn't be dropped here`, () => drop(event, folder, id));
     };
     return () => {
       leave();

@@ -41,7 +41,7 @@
     class="nav"
     href={folderUrl(path, at)}
     aria-current={isCurrent ? 'page' : undefined}
-    {@attach dropTarget(path, () => expanded.add(path))}
+    {@attach dropTarget(path, { onLinger: () => expanded.add(path) })}
   >
     <Icon name={icon} class="kind-{icon}" /><bdi class="clip">{label}</bdi>{@render children?.()}
   </a>

@@ -14,9 +14,9 @@
   }
   let { label, unit, value = $bindable(), placeholder = t`No limit` }: Props = $props();
 
-  let shown = $state(
-    untrack(() => (value > 0 ? Number((value / UNITS[unit]).toPrecision(6)) : null)),
-  );
+  const rounded = (amount: number) =>
+    Number(amount < 10 ? amount.toPrecision(3) : amount.toFixed(1));
+  let shown = $state(untrack(() => (value > 0 ? rounded(value / UNITS[unit]) : null)));
 
   function set(typed: number | null) {
     shown = typed;

@@ -343,7 +343,7 @@
         onclick={(event) => click(event, item)}
         oncontextmenu={(event) => showMenu(event, item, grid)}
         ondragstart={(event) => startDrag(event, isSelected ? selection.items : [item])}
-        {@attach dropTarget(folder)}
+        {@attach dropTarget(folder, { id: item.id })}
       >
         {#if isGrid}<TileCell {item} {isSelected} />{:else}<RowCells
             {item}

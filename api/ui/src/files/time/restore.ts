@@ -2,12 +2,16 @@
 
 import { confirm, openDialog, toast } from '../../core/overlays.svelte';
 import { t } from '../../language/language';
+import { Consent } from '../../sharing/publishing';
 import Failed from '../../ui/Failed.svelte';
-import { describe, pathInTime, type Item } from '../item';
+import { describe, parentOf, pathInTime, trailOf, type Item } from '../item';
 import { change, freePath, runJob } from '../operations';
 
 /** Restores items over the present ones, or as copies beside them. */
 export async function restorePast(items: Item[], where: 'over' | 'beside') {
+  // For a restore in place, the server knows whether to ask.
+  const folders = new Set(items.flatMap(({ path }) => trailOf(parentOf(path))));
+  if (where === 'beside' && !(await new Consent().isGivenFor([...folders]))) return;
   const restored: Item[] = [];
   let skipped = 0;
   const notes: string[] = [];
