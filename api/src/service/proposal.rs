@@ -207,7 +207,7 @@ impl Service {
     }
 
     /// Tells the group how much room the old versions under a command's quotas may compete for.
-    pub(super) fn add_device_room(&self, command: &mut Command, place: &Place) {
+    fn add_device_room(&self, command: &mut Command, place: &Place) {
         if !command.quotas.is_empty() {
             command.device_room_bytes = self.chunks().room_bytes(place.datasource());
         }

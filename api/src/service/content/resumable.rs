@@ -275,8 +275,7 @@ impl Service {
             ..self.put_command(place, pin, &request, PutExtras::default())?
         });
         let what = command::What::Tree(TreeCommand { what: Some(put) });
-        let add_room = |command: &mut _| self.add_device_room(command, place);
-        let proposed = self.propose_with(proof, place.group(), what, context, add_room).await;
+        let proposed = self.propose_stored(proof, what, context).await;
         entry_of(proposed.map_err(|failure| failure.at(&place.path().to_string()))?, place)
     }
 

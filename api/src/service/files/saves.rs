@@ -122,8 +122,11 @@ impl Service {
     ) -> Result<Vec<Bytes>, Failure> {
         let mut found = locate(self, place, paths, context).await?;
         let last = found.pop().unwrap_or_default();
-        // The folder may leave its name before the command is applied.
-        if let (What::CreateFolder(_), Some(there)) = (what, &last.entry) {
+        // The entry may leave its name before the command is applied.
+        if let Some(there) = &last.entry
+            && (matches!(what, What::CreateFolder(_))
+                || sent.inherits && matches!(what, What::PutFile(_)))
+        {
             return Ok(vec![there.entry.clone()]);
         }
         let mut predecessors = last.path_predecessors;

@@ -54,7 +54,7 @@ async fn a_denial_outlasts_its_file_in_every_protocol() {
     let office = Office::with(&["common-files/open.txt", "personal-files/far.txt"]).await;
     let _jobs = office.node.start_worker();
     let addresses = ["/a/skep/files", "/io", "/dav", "/remote.php/dav/files/ana"];
-    let files = ["0.txt", "1.txt", "2.txt", "3.txt", "4.txt", "5.txt", "6.txt", "7.txt", "8.txt"];
+    let files = ["0", "1", "2", "3", "4", "5", "6", "7", "8", "parts"];
     for (file, address) in files.iter().zip(addresses.iter().cycle()) {
         office.create(&[&format!("common-files/{file}")]).await;
         office.close_to_bob(file).await;
@@ -67,17 +67,18 @@ async fn a_denial_outlasts_its_file_in_every_protocol() {
     for (file, address) in files.iter().zip(addresses) {
         office.change_at(address, "PUT", file).await;
     }
-    office.create(&["common-files/4.txt", "common-files/renamed.txt"]).await;
+    office.create(&["common-files/4", "common-files/renamed.txt"]).await;
     for (kind, from, to) in [
-        ("copy", "common-files/open.txt", "5.txt"),
-        ("copy", "personal-files/far.txt", "6.txt"),
-        ("move", "personal-files/far.txt", "7.txt"),
+        ("copy", "common-files/open.txt", "5"),
+        ("copy", "personal-files/far.txt", "6"),
+        ("move", "personal-files/far.txt", "7"),
     ] {
         assert_eq!(office.transfer_by_job(kind, from, to).await, "Finished", "{to}");
     }
-    let step =
-        json!({"Type": "MOVE", "Path": "common-files/open.txt", "Target": "common-files/8.txt"});
+    let step = json!({"Type": "MOVE", "Path": "common-files/open.txt", "Target": "common-files/8"});
     office.node.call_as(&office.ana, "POST", "/a/tree/batch", json!({"Operations": [step]})).await;
+    let upload = office.send_parts("parts").await;
+    assert_eq!(office.call_upload("POST", &format!("{upload}/parts"), &[], "").await, 204);
     office.only_ana_reads(&files).await;
     office.play(&office.bob, "GET ~/renamed.txt 200").await;
     office.node.stop().await;
@@ -169,5 +170,10 @@ async fn an_editors_copy_has_the_restrictions_of_its_original() {
     let script = "GET ~/pay.txt.pdf 200\nGET ~/old-pay.txt 200
                   PUT ~/.pay.txt.swn his 201\nGET ~/.pay.txt.swn 200";
     office.play(bob, script).await;
+    office.play(ana, "DELETE ~/pay.txt.old 204\nDELETE ~/pay.txt 204").await;
+    office.forget_deletions().await;
+    assert_eq!(column(&office.deleted_paths().await, "/Path"), ["common-files/pay.txt"]);
+    office.play(ana, "PUT ~/pay.txt.old x 201").await;
+    office.only_ana_reads(&["pay.txt.old"]).await;
     office.node.stop().await;
 }

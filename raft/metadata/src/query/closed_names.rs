@@ -23,8 +23,16 @@ pub fn closed_names(
     let entry = after.record.as_ref().and_then(|it| it.was.as_ref()).map(|it| it.entry.clone());
     let way = after.path.replace('\0', "");
     let after = ClosedNameKey::new(folder, &way, &entry.unwrap_or_default());
-    let rows = read::rows_after(state, &[], &after).take(limits::CLOSED_NAMES_PER_PAGE);
-    let names = rows.map(|row| row.map(closed_name::message)).collect::<Result<_, _>>()?;
+    let mut names = Vec::new();
+    let mut bytes = 0;
+    for row in read::rows_after(state, &[], &after).take(limits::CLOSED_NAMES_PER_PAGE) {
+        let name = closed_name::message(row?);
+        bytes += name.path.len();
+        names.push(name);
+        if bytes > limits::CLOSED_NAME_BYTES_PER_PAGE {
+            break;
+        }
+    }
     Ok(ClosedNamePage { names })
 }
 

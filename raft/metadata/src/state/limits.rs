@@ -25,6 +25,8 @@ pub(crate) const HEIR_MEMBERS_MAX: usize = 5_000;
 pub(crate) const PATH_HOLDERS_MAX: usize = 32;
 /// The number of closed names in one answer.
 pub(crate) const CLOSED_NAMES_PER_PAGE: usize = 200;
+/// The length of the paths after which such an answer ends early.
+pub(crate) const CLOSED_NAME_BYTES_PER_PAGE: usize = 128 << 10;
 /// The time within which an upload must begin to replace its author's empty placeholder.
 pub(crate) const PLACEHOLDER_SECONDS: u64 = 60;
 /// The maximum size of an editor's lock file, which skips the recycle bin.

@@ -11,7 +11,6 @@ use super::copy_entry::derive;
 use super::{adopt, note, put_file};
 use crate::keys::{ByIdKey, ClosedNameKey, CurrentKey, VersionByIdKey, VersionKey};
 use crate::level::Level;
-use crate::level::Level;
 use crate::state::access::reach::{self, former_places, origin};
 use crate::state::access::root;
 use crate::state::buckets::versioned_guard;

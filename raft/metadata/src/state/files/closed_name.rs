@@ -6,13 +6,14 @@
 
 use skep_placement::ids::EntryId;
 
-use crate::keys::{ClosedNameKey, TerminatedName};
+use crate::keys::{ClosedNameKey, CurrentKey, TerminatedName};
 use crate::level::Level;
+use crate::state::files::editor_copy;
 use crate::state::files::path::{self, Located};
 use crate::state::past::bin_role;
 use crate::state::rejection::{Stop, id, invalid, required};
 use crate::state::transaction::Transaction;
-use crate::state::{limits, read};
+use crate::state::{limits, lineage, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{ClosedName, ClosedNameRecord, Done, ForgetClosedNames};
 
@@ -46,9 +47,24 @@ pub(crate) fn leave(transaction: &mut Transaction<'_>, top: &Located) -> Result<
             let inner = format!("{way}/{}", key.path.0);
             closed.push((ClosedNameKey::new(*parent, &inner, &key.lineage.0), record));
         }
-        closed.extend(is_restricted.then(|| row_for(transaction, &found, *parent, &way)));
+        let is_closed = is_restricted && !lies_beside_original(state, &found)?;
+        closed.extend(is_closed.then(|| row_for(transaction, &found, *parent, &way)));
     }
+    // Moves of an anchor can lengthen a path until no entry can ever have it.
+    closed.retain(|(key, _)| key.path.0.matches('/').count() <= limits::FOLDER_DEPTH_MAX as usize);
     closed.into_iter().try_for_each(|row| store(transaction, row))
+}
+
+/// Returns true for an editor's copy whose name needs no row, because its original covers it.
+fn lies_beside_original(state: &dyn ReadState, copy: &Located) -> Result<bool, StateError> {
+    let Some((parent, name)) = &copy.place else { return Ok(false) };
+    for original in editor_copy::originals(name, copy.kind) {
+        let found = read::get(state, &CurrentKey::new(*parent, original))?;
+        if found.is_some_and(|it| lineage::are_related(&it.entry, &copy.entry.0)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns the row for an entry that this command deletes from a path below `folder`.
