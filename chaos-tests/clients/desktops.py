@@ -358,6 +358,25 @@ def relatives(program):
     living_relatives(Desktop("one", program, new_user(), NODES[0]), None)
 
 
+def removed_workspaces(program):
+    """Deleting or dragging the local folder of a workspace or cell leaves its files in place."""
+    for name, drags in itertools.product(["common-files", "cell"], [False, True]):
+        desktop = Desktop(f"{name}-{drags}", program, new_user(), NODES[0])
+        user = desktop.user
+        top = share("team", user, ["read", "write"])["Slug"] if name == "cell" else name
+        paths = [f"{top}/{user.login}.txt", f"{top}/{user.login}/deep.txt"]
+        for path in [*paths, "personal-files/mine/unchanged.txt"]:
+            user.put(path, b"kept")
+        desktop.sync()
+        if drags:
+            desktop.move(top, "mine/dragged")
+        else:
+            shutil.rmtree(desktop.folder / top)
+        desktop.keeps()
+        for path in paths:
+            assert user.send("GET", f"/dav/{path}") == b"kept", path
+
+
 def idle(*counts):
     """Prints the requests of a sync without changes, for each number of files."""
     user, requests = new_user(), set()
@@ -402,4 +421,4 @@ def across_upgrade(program, folder, stage):
 
 
 if __name__ == "__main__":
-    main(converge, unsent_work, relatives, idle, across_upgrade)
+    main(converge, unsent_work, relatives, removed_workspaces, idle, across_upgrade)

@@ -3,7 +3,7 @@
 import json
 import os
 
-from scene import NODES, assert_equal, files, main, new_user, run, write
+from scene import ADMIN, NODES, assert_equal, files, main, new_user, run, write
 
 URL = f"{NODES[0]}/dav/personal-files/"
 TREE = {
@@ -21,11 +21,9 @@ def user_with_tree():
     return new_user()
 
 
-def rclone(vendor):
-    user = user_with_tree()
-    for_sync = f"{NODES[0]}/remote.php/dav/files/{user.login}/personal-files"
+def configure_rclone(user, vendor, url):
     os.environ.update(
-        RCLONE_WEBDAV_URL=for_sync if vendor == "nextcloud" else URL,
+        RCLONE_WEBDAV_URL=url,
         RCLONE_WEBDAV_VENDOR=vendor,
         RCLONE_WEBDAV_USER=user.login.title(),
         RCLONE_WEBDAV_PASS=run("rclone", "obscure", user.password).strip(),
@@ -33,6 +31,12 @@ def rclone(vendor):
         RCLONE_CONFIG=os.devnull,
         RCLONE_RETRIES="1",
     )
+
+
+def rclone(vendor):
+    user = user_with_tree()
+    for_sync = f"{NODES[0]}/remote.php/dav/files/{user.login}/personal-files"
+    configure_rclone(user, vendor, for_sync if vendor == "nextcloud" else URL)
     user.put("personal-files/recycled", b"kept")
     run("rclone", "sync", "here", ":webdav:")
     assert "nothing to transfer" in run("rclone", "sync", "-v", "here", ":webdav:")
@@ -62,6 +66,42 @@ def lftp():
     assert_equal(files("back"), files("here"))
 
 
+def mirrors():
+    """No mirror of the home removes the files of another workspace."""
+    user = user_with_tree()
+    top, shared = f"{NODES[0]}/remote.php/dav/files/{user.login}/", f"common-files/{user.login}/f"
+    ADMIN.put(shared, b"a colleague's")
+    configure_rclone(user, "nextcloud", top)
+    steps = "set net:max-retries 2; mirror -R -p --delete here .; quit"
+    for command in [
+        ["rclone", "sync", "here", ":webdav:"],
+        ["rclone", "sync", "here", ":webdav:", "--exclude", "/old/**", "--backup-dir=:webdav:old"],
+        ["lftp", "-u", f"{user.login},{user.password}", "-e", steps, top],
+    ]:
+        user.put("personal-files/surplus", b"")
+        run(*command, succeeds=None)
+        assert ADMIN.send("GET", f"/dav/{shared}") == b"a colleague's", command
+        assert b"surplus" not in user.send("GET", "/dav/personal-files/"), command
+
+
+def over_the_quota():
+    """A failed upload, whole or in chunks, leaves the stored file as it is."""
+    user = new_user()
+    name = user.login
+    workspace = {"RootNodes": {"1": {"Path": f"pydiods1/{name}"}}}
+    ADMIN.call("PUT", f"/a/workspace/{name}", {**workspace, "Attributes": '{"QUOTA": "10000"}'})
+    ADMIN.call("PUT", "/a/skep/grant", {"Login": name, "Workspace": name, "Permission": "rw"})
+    user.put(f"{name}/f", b"good")
+    stored = user.stat(f"{name}/f")["Uuid"]
+    for vendor, top in [("other", "dav"), ("nextcloud", f"remote.php/dav/files/{name}")]:
+        configure_rclone(user, vendor, f"{NODES[0]}/{top}/{name}")
+        for length in [20_000, 2_500_000]:
+            write("here/f", bytes(length))
+            run("rclone", "copy", "--retries", "3", "here", ":webdav:", succeeds=False)
+            assert user.stat(f"{name}/f")["Uuid"] == stored, (vendor, length)
+    assert user.send("GET", f"/dav/{name}/f") == b"good"
+
+
 def libraries():
     from webdav3.client import Client
     from webdav4.fsspec import WebdavFileSystem
@@ -82,4 +122,4 @@ def libraries():
     assert_equal(files("by-three"), TREE)
 
 
-main(rclone, lftp, libraries)
+main(rclone, lftp, mirrors, over_the_quota, libraries)

@@ -339,7 +339,7 @@ async fn if_header_is_evaluated_with_the_change() {
     };
     assert_eq!(put_if(format!("([{first}])")).await, 412, "a stale entity tag");
     assert_eq!(put_if(format!("(Not [{second}])")).await, 412);
-    assert_eq!(put_if(format!("([W/{second}])")).await, 412, "a weak etag never matches");
+    assert_eq!(put_if(format!("(Not [W/{second}])")).await, 412, "a proxy weakens tags");
     assert_eq!(
         put_if(format!("([{first}]) ([{second}] Not <DAV:no-lock>)")).await,
         204,

@@ -56,6 +56,20 @@ async fn a_desktop_keeps_unsent_work_in_a_folder_and_its_heir() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_mirror_desktop_or_failed_upload_removes_shared_files() {
+    if is_short_run("clients::no_mirror_desktop_or_failed_upload_removes_shared_files") {
+        return;
+    }
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    scenario(&cluster, "transfer.py mirrors", "command -v rclone && command -v lftp").await;
+    scenario(&cluster, "transfer.py over_the_quota", "command -v rclone").await;
+    for program in ["nextcloudcmd", "owncloudcmd"] {
+        let line = format!("desktops.py removed_workspaces {program}");
+        scenario(&cluster, &line, &format!("command -v {program}")).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn desktops_sync_the_rest_beside_infected_and_unscanned_files() {
     if is_short_run("clients::desktops_sync_the_rest_beside_infected_and_unscanned_files") {
         return;

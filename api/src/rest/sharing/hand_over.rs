@@ -2,6 +2,8 @@
 
 pub(crate) mod report;
 
+use std::collections::BTreeSet;
+
 use axum::extract::{Path, Query};
 use http::Uri;
 use serde::Deserialize;
@@ -15,7 +17,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult};
 use crate::service::people::identity::record_id;
-use crate::service::sharing::hand_over::{HandedOver, Heir, ownerless, preview, run};
+use crate::service::sharing::hand_over::{HandedOver, Heir, ownerless, preview, run, synced_by};
 
 const NOTHING_TO_END: &str = "a deleted user has no shares to end; name an heir";
 
@@ -68,14 +70,17 @@ pub(crate) async fn preview_hand_over(
     let caller = request.caller().await?;
     let _is_administrator = caller.administer()?;
     let choice = Choice::of(&uri)?;
-    let shares = match ownerless::deleted_user(caller.view(), &login)? {
-        Some(id) => {
-            let heir = choice.heir()?.ok_or_else(|| bad(NOTHING_TO_END))?;
-            Box::pin(ownerless::preview(&caller, id, heir.login)).await?
-        }
-        None => preview(&caller, &login, choice.heir()?).await?,
+    if let Some(id) = ownerless::deleted_user(caller.view(), &login)? {
+        let heir = choice.heir()?.ok_or_else(|| bad(NOTHING_TO_END))?;
+        let shares = Box::pin(ownerless::preview(&caller, id, heir.login)).await?;
+        return Ok(report::answer_preview(&shares, BTreeSet::new()));
+    }
+    let shares = preview(&caller, &login, choice.heir()?).await?;
+    let holders = match choice.heir()? {
+        Some(heir) => Box::pin(synced_by(&caller, &login, heir)).await?,
+        None => BTreeSet::new(),
     };
-    Ok(report::answer_with("the hand-over is possible; nothing was changed", &shares))
+    Ok(report::answer_preview(&shares, holders))
 }
 
 /// The query of a deletion or a preview.

@@ -14,6 +14,8 @@ mod locks;
 pub(crate) mod ownerless;
 mod public_buckets;
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use futures_util::FutureExt;
 use skep_metadata::keys::OwnedKind;
@@ -34,6 +36,7 @@ use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::cluster::freeze::refuse_frozen;
+use crate::service::desktops::hashed_ids::HashedIds;
 use crate::service::jobs::HomeMove;
 use crate::service::paths::place::home_name;
 use crate::service::people::identity::{UserChange, by_login, record_id};
@@ -65,6 +68,28 @@ pub(crate) async fn preview(
     let keeps_links = heir.is_some_and(|heir| heir.keeps_links);
     let (user, heir) = checked_people(caller, login, heir).await?;
     foresee(caller, &user, heir.as_ref(), keeps_links).await
+}
+
+/// Returns the logins of the colleagues whose desktops could lose unsent edits, because the user's
+/// files would go to another part and get other [`HashedIds`].
+pub(crate) async fn synced_by(
+    caller: &Caller,
+    login: &str,
+    heir: Heir<'_>,
+) -> Result<BTreeSet<String>, Failure> {
+    let _is_administrator = caller.administer()?;
+    let view = caller.view();
+    let user = by_login(view, login)?;
+    let heir = by_login(view, heir.login)?;
+    let mut holders = BTreeSet::new();
+    for (from, to) in roots_of_homes(view, &user)?.into_iter().zip(roots_of_homes(view, &heir)?) {
+        if from.datasource != to.datasource {
+            let whole = view.whole_of(DatasourceId(from.datasource))?;
+            holders.extend(HashedIds::find(caller, whole).await?.holders(record_id(&user.id)));
+        }
+    }
+    holders.remove(&user.login);
+    Ok(holders)
 }
 
 /// Disables a user and gives everything to `heir`. Without an heir, ends the user's shares.

@@ -1064,6 +1064,7 @@ export interface components {
         skepHandOverResponse: components["schemas"]["DoneResponse"] & {
             Ended: components["schemas"]["skepReportedShare"][];
             Kept: components["schemas"]["skepReportedShare"][];
+            SyncedBy?: string[];
         };
         skepLock: {
             Deep: boolean;

@@ -37,6 +37,12 @@ pub(super) fn run(
     } else {
         format!("{path}?heir={}&keep_links={keep_links}", encoded(heir))
     });
+    if let Ok(preview) = &preview {
+        for holder in items(&preview["SyncedBy"]) {
+            let holder = text(holder);
+            output::note(&format!("the desktops of {holder} can lose edits that are still unsent"));
+        }
+    }
     let answer = if *dry_run {
         preview?
     } else {

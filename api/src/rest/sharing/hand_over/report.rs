@@ -1,5 +1,7 @@
 //! The answer to a hand-over and to its preview.
 
+use std::collections::BTreeSet;
+
 use axum::response::Response;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -20,6 +22,10 @@ pub(crate) struct HandOverResponse {
     kept: Vec<ReportedShare>,
     /// The shares that do not work afterwards.
     ended: Vec<ReportedShare>,
+    /// In a preview, the logins of those whose desktops should finish syncing first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    synced_by: Vec<String>,
 }
 
 /// The shares that a hand-over concerns.
@@ -64,9 +70,18 @@ impl SharesReport {
 }
 
 pub(crate) fn answer_with(message: &str, shares: &[Judged]) -> Response {
+    answer(response_of(message, shares))
+}
+
+pub(crate) fn answer_preview(shares: &[Judged], synced_by: BTreeSet<String>) -> Response {
+    let response = response_of("the hand-over is possible; nothing was changed", shares);
+    answer(HandOverResponse { synced_by: synced_by.into_iter().collect(), ..response })
+}
+
+fn response_of(message: &str, shares: &[Judged]) -> HandOverResponse {
     let SharesReport { kept, ended } = SharesReport::of(shares);
     let done = DoneResponse { success: true, message: message.to_owned() };
-    answer(HandOverResponse { done, kept, ended })
+    HandOverResponse { done, kept, ended, synced_by: Vec::new() }
 }
 
 fn reported(Judged { share, owner, fate }: &Judged) -> ReportedShare {

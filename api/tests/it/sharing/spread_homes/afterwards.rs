@@ -170,3 +170,19 @@ async fn a_home_that_a_desktop_knows_by_hashed_ids_moves_only_by_force() {
     office.administer("POST", MOVE_ROUTE, changed(&request, &json!({"Force": true}))).await;
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_preview_of_a_hand_over_names_the_desktops_with_hashed_ids() {
+    let office = Office::spread().await;
+    office.cell(&[(&office.bob.id, "rw")]).await;
+    let synced_by = async |choice: &str| {
+        let route = format!("/a/skep/user/ana/hand-over?{choice}");
+        office.administer("GET", &route, Value::Null).await["SyncedBy"].take()
+    };
+    office.administer("PUT", "/a/skep/user/bob/sync-layout", json!({"Top": "workspaces"})).await;
+    assert!(synced_by("heir=bob").await.is_null());
+    office.sync(&office.bob, "").await;
+    assert_eq!(synced_by("heir=bob").await, json!(["bob"]));
+    assert!(synced_by("shares=end").await.is_null());
+    office.close().await;
+}

@@ -98,6 +98,9 @@
     {#if heir}<b class="strong">{t`${heir.Label} takes over`}</b>
       {t`their personal files, cells, teams and external contacts.`}{/if}
     {#if fates?.Ended.length === 0}{t`No share stops working.`}{/if}
+    {#if fates?.SyncedBy}
+      {t`Let the desktops of ${fates.SyncedBy.join(', ')} finish syncing first, or they can lose unsent edits.`}
+    {/if}
     {#if !deletes}{t`The account of ${name} is disabled.`}{/if}
     {t`Their external contacts need a new invitation or password to sign in.`}
   </Outcome>
