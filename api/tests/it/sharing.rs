@@ -13,6 +13,7 @@ mod links;
 mod members;
 mod mounted;
 mod moved;
+mod moved_past;
 mod one_instant;
 mod protections;
 mod readers;

@@ -33,6 +33,9 @@ impl PastUse {
     pub(super) fn is_in(self, answer: &Answer, place: &Place) -> bool {
         let is_deleted =
             |names: &[String]| names.iter().rev().skip(1).any(|name| name.starts_with(RECYCLE_BIN));
+        // The workspace's own bin moves only with its root.
+        let own = usize::from(place.is_workspace_root());
+        let is_in_inner_bin = |names: &[String]| is_deleted(names.get(own..).unwrap_or_default());
         match &answer.what {
             Some(answer::What::Content(found)) if self == Self::Version => {
                 found.version.as_ref().map(|it| &it.version)
@@ -40,9 +43,11 @@ impl PastUse {
             }
             Some(answer::What::Absence(it)) => self == Self::Version && it.unavailable_version,
             Some(answer::What::Walk(page)) => {
-                // The workspace's own bin moves only with its root.
-                let own = usize::from(place.is_workspace_root());
-                page.entries.iter().any(|it| is_deleted(it.names.get(own..).unwrap_or_default()))
+                page.entries.iter().any(|it| is_in_inner_bin(&it.names))
+            }
+            Some(answer::What::Changes(page)) => {
+                let mut paths = page.changes.iter().flat_map(|it| [&it.path, &it.path_was]);
+                paths.any(|names| is_in_inner_bin(names))
             }
             Some(answer::What::Keys(page)) => {
                 page.keys.iter().any(|it| it.key.contains(RECYCLE_BIN))

@@ -35,7 +35,7 @@ pub(super) enum Property {
     Holds,
     /// Anybody gets the current objects below a public prefix.
     Public,
-    /// Each snapshot can be read at its instant.
+    /// Each snapshot can be read at its instant, and a move takes no version from a reader.
     Past,
     /// Each snapshot can be restored.
     Restore,

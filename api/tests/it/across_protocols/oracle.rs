@@ -3,17 +3,20 @@
 //! It knows documents, places and grants, but no suffix and no time window, so it cannot share a
 //! wrong guess with the product. It is an upper bound: the product may show less.
 //!
-//! - A workspace gives all contents of its documents.
-//! - A share gives only the contents that were current in it.
+//! - A workspace or share gives only the contents that were current in it, so a move gives the
+//!   past no new readers. Below level 5, a workspace gives all contents of its documents.
 //! - What was given stays given, except while the user is suspended or lacks that workspace.
 
 mod closed_names;
 mod leaving;
+mod past;
 mod returns;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::places::{BANNED_NAME, Place, View};
+use skep_metadata::level::Level;
+
+use super::places::{Area, BANNED_NAME, Place, View};
 use super::steps::{Content, User};
 
 /// The current content of each file outside the recycle bins.
@@ -95,13 +98,17 @@ pub(super) struct Oracle {
     ended: BTreeSet<Access>,
     suspended: BTreeSet<User>,
     ever_denied: BTreeSet<User>,
+    /// The areas in which each content has been current, and the users denied it there.
+    stays: BTreeMap<Content, BTreeMap<Area, BTreeSet<User>>>,
+    /// True below level 5.
+    moves_past: bool,
     /// These sets only grow.
     permits: BTreeMap<Content, BTreeSet<Permit>>,
 }
 
 impl Oracle {
-    pub(super) fn new() -> Self {
-        let mut oracle = Self::default();
+    pub(super) fn new(level: Level) -> Self {
+        let mut oracle = Self { moves_past: level < Level::FIVE, ..Self::default() };
         oracle.share(&View::Cell.root(User::Ana), User::Ana, vec![User::Bob, User::Eve]);
         oracle.set_access(User::Eve, View::Cell, false);
         oracle.set_access(User::Eve, View::Bucket, false);
@@ -219,11 +226,7 @@ impl Oracle {
     /// Adds the readers that the present places and grants give.
     pub(super) fn give(&mut self) {
         for (at, current) in self.tree() {
-            let denied = self.denied(&at);
-            for user in User::ALL.into_iter().filter(|it| !denied.contains(it)) {
-                let Some(view) = self.view_of(at.area, user) else { continue };
-                self.permit(&self.contents(&at), Reader::User(user), Access { user, view });
-            }
+            self.give_in_workspaces(&at, current);
             let shares = Vec::from_iter(self.above(&at).flat_map(|it| it.shares.iter().copied()));
             for id in shares {
                 self.give_through(id, &at, current);
@@ -233,7 +236,7 @@ impl Oracle {
 
     fn give_through(&mut self, id: ShareId, at: &Place, current: Content) {
         let denied = self.denied(at);
-        let mut contents = self.contents(at);
+        let mut contents = if self.moves_past { self.contents(at) } else { vec![current] };
         let owner = self.owner(id);
         let Some(view) = self.view_of(at.area, owner) else { return };
         let share = &mut self.shares[id];

@@ -33,7 +33,6 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
     let rows = rows.filter(|row| {
         !row.as_ref().is_ok_and(|version| version.is_placeholder || version.is_hidden())
     });
-    let rows = rows.filter(|row| !row.as_ref().is_ok_and(|version| sight.hides_draft(version)));
     let mut versions = Vec::new();
     let moved = sight.moved_past(located.entry)?;
     for version in rows {
@@ -41,6 +40,7 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
         match &moved {
             // An older one may have ended in another place.
             Some(past) if !past.shows_version(&version)? => continue,
+            None if sight.hides_draft(&version) => continue,
             None if !sight.shows_version(located.entry, &version)? => break,
             Some(_) | None => {}
         }

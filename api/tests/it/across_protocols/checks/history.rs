@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 use skep_api::service::paths::instant;
+use skep_metadata::level::Level;
 use skep_metadata::state::limits::HISTORY_SECONDS;
 
 use super::{Fault, Property, difference};
@@ -12,11 +13,12 @@ use crate::across_protocols::generator::Dice;
 use crate::across_protocols::leavers::OperatorPath;
 use crate::across_protocols::oracle::{Oracle, Tree};
 use crate::across_protocols::places::{Area, Place};
-use crate::across_protocols::protocols::{Protocol, Selector, Transfer};
+use crate::across_protocols::protocols::{Client, Protocol, Selector, Transfer};
 use crate::across_protocols::retention::Retention;
 use crate::across_protocols::snapshot::{self, Snapshot};
-use crate::across_protocols::steps::User;
+use crate::across_protocols::steps::{Actor, User};
 use crate::across_protocols::world::World;
+use crate::people_fixtures::column;
 
 /// The permission for a restore or an undo to give something new readers.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,6 +74,59 @@ pub(in crate::across_protocols) async fn check_reads(
                 format!("step {step} left {content:?} at {at}, but its instant yields {got:?}")
             })?;
         }
+    }
+    Ok(())
+}
+
+/// The versions that a user finds of one file.
+pub(in crate::across_protocols) struct Listed {
+    user: User,
+    file: Place,
+    versions: BTreeSet<String>,
+}
+
+async fn version_ids(client: Client<'_>, uuid: &str) -> BTreeSet<String> {
+    let listed = client.rest("POST", &format!("/n/node/{uuid}/versions"), &json!({})).await;
+    if !listed.status.is_success() {
+        return BTreeSet::new();
+    }
+    column(&listed.json()["Versions"], "/VersionId").into_iter().collect()
+}
+
+/// Returns what each user finds of the files at or below a place that have older versions.
+pub(in crate::across_protocols) async fn listed_versions(
+    world: &World,
+    now: &Snapshot,
+    source: &Place,
+) -> Vec<Listed> {
+    let mut listed = Vec::new();
+    let is_kept = world.node.metadata.level() >= Level::FIVE;
+    for (at, file) in now.files.iter().filter(|(at, _)| is_kept && at.is_within(source)) {
+        for user in User::ALL.into_iter().filter(|_| file.versions.len() > 1) {
+            let client = world.client(Actor { user, via: Protocol::Rest });
+            let versions = version_ids(client, &file.uuid).await;
+            listed.push(Listed { user, file: at.clone(), versions });
+        }
+    }
+    listed
+}
+
+/// Checks that those who can read a file before and after a move find all versions that they did.
+/// The administrator's list tells which of them the policy has pruned meanwhile.
+pub(in crate::across_protocols) async fn check_moved(
+    world: &World,
+    before: Vec<Listed>,
+    source: &Place,
+    target: &Place,
+) -> Result<(), Fault> {
+    for Listed { user, file, versions } in before.into_iter().filter(|it| it.versions.len() > 1) {
+        let Some(uuid) = world.uuid(&file.moved(source, target)).await else { continue };
+        let found = version_ids(world.client(Actor { user, via: Protocol::Rest }), &uuid).await;
+        let kept = version_ids(world.admin(Protocol::Rest), &uuid).await;
+        let lost = &(&versions & &kept) - &found;
+        Property::Past.require(found.is_empty() || lost.is_empty(), || {
+            format!("the move of {file} takes {lost:?} from {user:?}")
+        })?;
     }
     Ok(())
 }

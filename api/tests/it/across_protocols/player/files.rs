@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{Played, Player};
-use crate::across_protocols::checks::{Fault, Property};
+use crate::across_protocols::checks::{Fault, Property, history};
 use crate::across_protocols::oracle::{Opening, Reader};
 use crate::across_protocols::places::{Area, Place, Spot, View};
 use crate::across_protocols::protocols::{Protocol, Selector, Transfer};
@@ -94,8 +94,12 @@ impl Player<'_> {
         // By WebDAV, a move out of a cell is a copy and a deletion.
         let is_copied = from.view == View::Cell && to.view != View::Cell && by.via.is_webdav();
         let kind = if is_file { Transfer::Move } else { Transfer::Rename };
+        let listed = Box::pin(history::listed_versions(self.world, self.now(), &source)).await;
         if (is_copied && !is_file) || !self.transfer(by, kind, from, to).await? {
             return Ok(false);
+        }
+        if !is_copied && !self.now().ids.contains_key(&target) {
+            Box::pin(history::check_moved(self.world, listed, &source, &target)).await?;
         }
         if is_copied && let Some(content) = self.oracle.current(&source) {
             self.removed(&source);

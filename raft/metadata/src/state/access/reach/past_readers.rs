@@ -4,10 +4,12 @@
 //! Invariant: a move gives the past no new readers, and takes none away. Each piece of it belongs
 //! to the stay in which it ended, and needs the right to read that place now, in any workspace.
 
+use std::borrow::Cow;
+
 use skep_placement::ids::EntryId;
 
-use super::{Sight, Trail, origin, rights_at};
-use crate::keys::{ByIdKey, Descending, VersionKey};
+use super::{Sight, Trail, in_force, origin, rights_at};
+use crate::keys::{ByIdKey, Descending, StampKey, VersionKey};
 use crate::state::files::tree::bytes_of;
 use crate::state::past::stays::Itinerary;
 use crate::state::rights::bits;
@@ -26,6 +28,8 @@ pub(crate) struct MovedPast<'a> {
     places: Itinerary,
     /// Those of the caller's roots that the entry has been in.
     roots: Vec<&'a PastRoot>,
+    /// The caller's shares that hold the entry now, and the stamps up to which they hide its past.
+    shares: Vec<(Cow<'a, Reach>, u64)>,
     /// The stamp up to which the caller's share hides the entry's past.
     since: u64,
 }
@@ -44,9 +48,20 @@ impl<'a> Sight<'a> {
         let was_in = |root: &&PastRoot| {
             places.stays.iter().any(|stay| depth_in(stay, entry, &root.entry).is_some())
         };
-        let roots = readable.roots.iter().filter(was_in).collect();
+        let roots: Vec<&PastRoot> = readable.roots.iter().filter(was_in).collect();
         let since = self.since_of(entry)?;
-        Ok(Some(MovedPast { sight: *self, reach, entry, places, roots, since }))
+        let stamp = read::get(self.state, &StampKey {})?.unwrap_or(0);
+        let mut shares = vec![(Cow::Borrowed(reach), since)];
+        for root in roots.iter().copied() {
+            if root.reach.as_ref().is_some_and(|it| !it.share_root.is_empty())
+                && depth_in(&places.present, entry, &root.entry).is_some()
+                && let Some(share) = in_force(self.state, root.reach.as_ref(), stamp)?
+            {
+                let since = Sight::new(self.state, Some(&*share)).since_of(entry)?;
+                shares.push((share, since));
+            }
+        }
+        Ok(Some(MovedPast { sight: *self, reach, entry, places, roots, shares, since }))
     }
 
     /// Returns the periods of an entry's past. There are none if it has never moved.
@@ -89,13 +104,11 @@ impl MovedPast<'_> {
         let latest = next.created_at;
         let is_exact = next.number == version.number + 1;
         let earliest = if is_exact { latest } else { latest.min(version.created_at + 1) };
-        let periods = self.periods_for(&CurrentRecord {
-            entry: bytes_of(self.entry),
-            kind: EntryKind::File.into(),
-            size: version.size,
-            mtime: version.mtime,
-            ..CurrentRecord::default()
-        })?;
+        let mut periods = self.periods_for(&self.record_of(EntryKind::File, version))?;
+        // A draft was never current in a share.
+        for period in periods.periods.iter_mut().filter(|it| version.is_draft && it.since != 0) {
+            period.since = u64::MAX;
+        }
         let ends = periods.periods.iter().map(|period| period.until.saturating_add(1));
         let mut stamps = ends.filter(|it| (earliest..=latest).contains(it)).chain([earliest]);
         Ok(stamps.all(|stamp| periods.shows(stamp)))
@@ -104,13 +117,17 @@ impl MovedPast<'_> {
     fn periods(&self, record: &ByIdRecord) -> Result<PastPeriods, StateError> {
         let last = VersionKey { entry: self.entry, number: Descending(record.last_version) };
         let version = read::get(self.sight.state, &last)?.unwrap_or_default();
-        self.periods_for(&CurrentRecord {
+        self.periods_for(&self.record_of(record.kind(), &version))
+    }
+
+    fn record_of(&self, kind: EntryKind, version: &VersionRecord) -> CurrentRecord {
+        CurrentRecord {
             entry: bytes_of(self.entry),
-            kind: record.kind,
+            kind: kind.into(),
             size: version.size,
             mtime: version.mtime,
             ..CurrentRecord::default()
-        })
+        }
     }
 
     /// Judges all stays. Rules on files test `record`.
@@ -139,10 +156,12 @@ impl MovedPast<'_> {
     /// Returns the stamp after which the caller may see what ended during a stay.
     fn since_in(&self, stay: &Stay, record: &CurrentRecord, needs: u32) -> Result<u64, StateError> {
         let mut since = u64::MAX;
-        if let Some(place) = self.within_share(stay)
-            && self.rights_in(self.reach, &place, record)? & needs == needs
-        {
-            since = self.since;
+        for (share, hidden_until) in &self.shares {
+            if let Some(place) = self.within_share(stay, &share.share_root)
+                && self.rights_in(share, &place, record)? & needs == needs
+            {
+                since = since.min(*hidden_until);
+            }
         }
         for root in self.roots.iter().filter(|root| root.datasources.contains(&stay.datasource)) {
             if let Some(depth) = depth_in(stay, self.entry, &root.entry)
@@ -158,12 +177,11 @@ impl MovedPast<'_> {
         Ok(since)
     }
 
-    /// Returns a place within the caller's share as if the share's root had never moved. The moves
-    /// of that root are judged by the share's `since`.
-    fn within_share(&self, stay: &Stay) -> Option<Stay> {
-        let root = &self.reach.share_root;
+    /// Returns a place within a share as if its root had never moved. The moves of that root
+    /// are judged by the share's `since`.
+    fn within_share(&self, stay: &Stay, root: &[u8]) -> Option<Stay> {
         let mut now = Stay { passed: stay.passed.clone(), ..self.places.present.clone() };
-        if *root == self.entry.0[..] {
+        if root == self.entry.0 {
             return Some(now);
         }
         let depth = now.depth_of(root)?;
@@ -207,7 +225,9 @@ impl MovedPast<'_> {
 
 /// Returns the position of a root in a place of `entry`, which may itself be that root.
 fn depth_in(place: &Stay, entry: EntryId, root: &[u8]) -> Option<usize> {
-    place.depth_of(root).or_else(|| (*root == entry.0[..]).then_some(place.folders.len()))
+    place
+        .depth_of(root)
+        .or_else(|| lineage::are_related(root, &entry.0).then_some(place.folders.len()))
 }
 
 impl PastPeriods {

@@ -427,11 +427,11 @@ impl<'a> Sight<'a> {
         entry: EntryId,
         version: &VersionRecord,
     ) -> Result<bool, StateError> {
-        if self.hides_draft(version) {
-            return Ok(false);
-        }
         if let Some(past) = self.moved_past(entry)? {
             return past.shows_version(version);
+        }
+        if self.hides_draft(version) {
+            return Ok(false);
         }
         let since = self.since_of(entry)?;
         if version.created_at > since {

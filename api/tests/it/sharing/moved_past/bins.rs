@@ -1,0 +1,73 @@
+//! Tests the recycle bin that a cell leaves in its folder, when that folder moves.
+
+use serde_json::{Value, json};
+
+use super::{CLOSED, move_as, send};
+use crate::sharing::{Office, PLANS};
+
+const MOVED: &str = "common-files/moved";
+const BIN: &str = "common-files/moved/recycle_bin";
+
+/// Checks that Bob neither finds nor reads the file that was deleted before the move.
+async fn expect_hidden(office: &Office, folder: &str) {
+    let bob = &office.bob;
+    let bin = format!("{folder}/recycle_bin");
+    assert_eq!(office.node.names(&bob.token, &bin).await, ["later.txt"], "{bin}");
+    for top in ["/dav", "/io", "/a/skep/files", "/a/tree/stat"] {
+        assert_eq!(office.send(bob, "GET", &format!("{top}/{bin}/secret.txt")).await.status, 404);
+    }
+    for call in [
+        format!("PROPFIND /dav/{bin}"),
+        format!("GET /io?prefix={folder}/"),
+        format!("GET /a/skep/nodes/{folder}?recursive=true"),
+        format!("GET /a/skep/archive?path={folder}"),
+        format!("GET /a/skep/archive?path={bin}"),
+        format!("GET /a/skep/recent/{folder}"),
+    ] {
+        let answer = send(office, bob, &call, ("depth", "1")).await;
+        assert!(!answer.status.is_server_error(), "{call}: {}", answer.text());
+        assert!(!answer.text().contains("secret"), "{call}: {}", answer.text());
+    }
+    let secret = format!("{bin}/secret.txt");
+    assert_eq!(move_as(office, bob, &secret, "common-files/out").await, 404);
+    let target = ("destination", "/dav/common-files/out");
+    assert_eq!(send(office, bob, &format!("COPY /dav/{secret}"), target).await.status, 404);
+    let nodes = json!({"Nodes": [{"Path": secret}]});
+    assert_eq!(office.node.status_as(bob, "POST", "/a/tree/restore", nodes).await, 404);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_moved_folder_shows_its_bin_only_to_those_who_could_read_it() {
+    for folder in [PLANS, CLOSED] {
+        let office = Office::open().await;
+        let worker = office.node.start_worker();
+        let Office { node, ana, bob } = &office;
+        let carl = node.person("carl").await;
+        for name in ["secret.txt", "later.txt"] {
+            office.write(&format!("{folder}/in/{name}"), name).await;
+        }
+        office.deny(bob, folder).await;
+        let shared = format!("{folder}/in");
+        let cell = node.create_cell(&ana.token, "In", &[&shared], &[(&carl.id, "rw")]).await;
+        let delete = async |name: &str| {
+            let url = format!("/dav/{}/{name}", cell.slug);
+            assert_eq!(office.send(&carl, "DELETE", &url).await.status, 204);
+        };
+        delete("secret.txt").await;
+        office.relocate(&shared, MOVED).await;
+        delete("later.txt").await;
+        expect_hidden(&office, MOVED).await;
+        let in_cell = format!("{}/recycle_bin", cell.slug);
+        for (who, bin) in [(ana, BIN), (&carl, BIN), (&carl, in_cell.as_str())] {
+            let names = node.names(&who.token, bin).await;
+            assert_eq!(names, ["later.txt", "secret.txt"], "{} in {bin}", who.login);
+        }
+        let uuid = office.uuid(&format!("{BIN}/secret.txt")).await;
+        let by_id = format!("/a/skep/path/{uuid}");
+        assert_eq!(node.status_as(bob, "GET", &by_id, Value::Null).await, 404);
+        assert_eq!(move_as(&office, bob, MOVED, "personal-files/mine").await, 201);
+        expect_hidden(&office, "personal-files/mine").await;
+        worker.stop().await;
+        office.close().await;
+    }
+}
