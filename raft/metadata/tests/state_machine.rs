@@ -18,6 +18,8 @@ mod between;
 mod broken;
 #[path = "state_machine/files/chat.rs"]
 mod chat;
+#[path = "state_machine/files/closed_names.rs"]
+mod closed_names;
 #[path = "state_machine/contents/collection.rs"]
 mod collection;
 #[path = "state_machine/accounts/desktops.rs"]
