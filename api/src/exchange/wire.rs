@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
-use http::{HeaderMap, HeaderValue};
+use http::{HeaderMap, HeaderValue, Uri};
 use http_body::Body as _;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -37,6 +37,7 @@ pub(crate) struct RestRequest {
     pub(crate) app: App,
     pub(crate) context: RequestContext,
     pub(crate) headers: HeaderMap,
+    pub(crate) uri: Uri,
     body: Bytes,
     /// The memory budget that is reserved for a large body.
     _memory: Option<BodyMemory>,
@@ -64,7 +65,8 @@ impl FromRequest<App> for RestRequest {
         };
         let repeatable = context.repeatable.as_ref().map(|repeatable| repeatable.with(&body));
         let context = context.continued().repeatable(repeatable);
-        Ok(Self { app: app.clone(), context, headers: parts.headers, body, _memory: memory })
+        let http::request::Parts { headers, uri, .. } = parts;
+        Ok(Self { app: app.clone(), context, headers, uri, body, _memory: memory })
     }
 }
 

@@ -28,7 +28,7 @@ const INTENTS: [(&str, &str); 13] = [
 ];
 
 /// The beginnings of names whose value `false` withholds something.
-const PERMISSIVE: &str = "can may allow enable active writ edit download upload";
+const PERMISSIVE: &str = "can may allow enable active writ edit download upload admin public";
 
 /// Returns the refusal of a field. It and the `known` ones are paths with dots between their names.
 pub(crate) fn unknown_field(path: &str, known: &[impl AsRef<str>]) -> Failure {
@@ -44,6 +44,19 @@ pub(crate) fn unknown_field(path: &str, known: &[impl AsRef<str>]) -> Failure {
     };
     let path: String = path.chars().take(4 * NAME_CHARS_MAX).collect();
     Failure::new(ErrorCode::BadRequest, format!("{path}: this call has no such field; {advice}"))
+}
+
+/// Refuses each parameter of a query that has a value and is not one of the `known` ones.
+pub(crate) fn check_parameters(query: Option<&str>, known: &[&str]) -> Result<(), Failure> {
+    let mut sent = form_urlencoded::parse(query.unwrap_or_default().as_bytes());
+    match sent.find(|(name, value)| !known.contains(&name.as_ref()) && !is_empty(name, value)) {
+        None => Ok(()),
+        Some((name, _)) if known.is_empty() => {
+            let why = format!("{name:.NAME_CHARS_MAX$}: this call reads nothing from the query");
+            Err(Failure::new(ErrorCode::BadRequest, why))
+        }
+        Some((name, _)) => Err(unknown_field(&name, known)),
+    }
 }
 
 /// Refuses a key of `Attributes`, which clients may choose, if it nearly is one of the `special`

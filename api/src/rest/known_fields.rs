@@ -12,9 +12,9 @@ use serde::de::{
 use serde_json::{Map, Value, json};
 use utoipa::ToSchema;
 
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::{RestRequest, check_value_count};
-use crate::request::field_names::{is_empty, unknown_field};
+use crate::request::field_names::{check_parameters, is_empty, unknown_field};
 
 /// The fields that a message accepts without reading them. Each row has the message, the answers
 /// that clients send back as it, and the further fields that it has in Cells.
@@ -42,6 +42,9 @@ const ATTRIBUTES: [(&str, &[&str]); 2] = [
     ("skepPutWorkspaceRequest", &["DEFAULT_RIGHTS", "QUOTA"]),
 ];
 
+/// The fields that a call reads only to refuse them. They are never suggested.
+const REFUSED: [&str; 2] = ["AutoRefreshWindow", "UserUuid"];
+
 /// The schemas by name. Those in [`UNREAD`] list their unread fields under `unread`.
 static SCHEMAS: LazyLock<Value> = LazyLock::new(|| {
     let mut schemas = super::openapi::document()["components"]["schemas"].take();
@@ -64,19 +67,23 @@ impl RestRequest {
     }
 
     /// Checks the body against the message with this name. It builds no tree, which would take many
-    /// times the body's memory. Malformed JSON passes, because the parser reports it.
+    /// times the body's memory. A field that was put into the query is refused too.
     pub(crate) fn check_fields(&self, message: &str) -> Result<(), Failure> {
+        check_parameters(self.uri.query(), &[])?;
         check_value_count(self.json_text())?;
         let schema = &SCHEMAS[message];
         assert!(schema.is_object(), "the OpenAPI description lacks the message {message}");
         let mut json = serde_json::Deserializer::from_slice(self.json_text());
-        let Ok(Scanned::Unknown(path)) = (FieldScan { name: "", schema }).deserialize(&mut json)
-        else {
-            return Ok(());
-        };
+        // The parser skips some values that cannot be read, such as 1e999, in an unknown field.
+        let scanned = (FieldScan { name: "", schema }).deserialize(&mut json).map_err(|error| {
+            let why = format!("Failed to parse the request body as JSON: {error}");
+            Failure::new(ErrorCode::BadRequest, why)
+        })?;
+        let Scanned::Unknown(path) = scanned else { return Ok(()) };
         let mut known = paths_in(schema);
         let keys = ATTRIBUTES.iter().filter(|(of, _)| *of == message).flat_map(|(_, keys)| *keys);
         known.extend(keys.map(|key| format!("Attributes.{key}")));
+        known.retain(|path| !REFUSED.contains(&path.as_str()));
         // Of several fields with one name, the first is suggested.
         let parent = path.rsplit_once('.').map_or("", |(parent, _)| parent);
         known.sort_by_key(|it| it.rsplit_once('.').map_or("", |(parent, _)| parent) != parent);

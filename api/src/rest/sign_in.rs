@@ -19,7 +19,7 @@ use crate::auth::rights::Account;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::route_table::{RouteTable, delete, get, post, put};
 use crate::exchange::wire::answer;
-use crate::request::field_names::unknown_field;
+use crate::request::field_names::check_parameters;
 use crate::service::people::identity::{by_login, record_id};
 use crate::service::sign_in::AccountProof;
 
@@ -92,11 +92,7 @@ struct AccountQuery {
 /// Returns the login that the query names, unless it is the caller's.
 fn other_login(caller: &Caller, uri: &Uri) -> Result<Option<String>, Failure> {
     // A misspelt name would make the call act on the caller's own account.
-    for (name, value) in form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()) {
-        if name != "user" && !value.is_empty() {
-            return Err(unknown_field(&name, &["user"]));
-        }
-    }
+    check_parameters(uri.query(), &["user"])?;
     let Query(query) = Query::<AccountQuery>::try_from_uri(uri)
         .map_err(|rejection| Failure::new(ErrorCode::BadRequest, rejection.body_text()))?;
     // The command line only borrows an administrator's account.

@@ -15,7 +15,7 @@ use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
-use crate::request::field_names::unknown_field;
+use crate::request::field_names::{check_parameters, unknown_field};
 use crate::service::people::identity::{by_login, record_id};
 use crate::service::sign_in::key_pairs::KeyPairOwner;
 use crate::service::sign_in::sessions::TokenRequest;
@@ -157,10 +157,7 @@ pub(crate) async fn delete_all(
     uri: http::Uri,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
-    if uri.query().is_some_and(|query| !query.is_empty()) {
-        let why = "this call revokes your own tokens, and takes no parameter";
-        return Err(Failure::new(ErrorCode::BadRequest, why).into());
-    }
+    check_parameters(uri.query(), &[])?;
     caller.service().delete_own_tokens(caller.own()?, caller.context()).await?;
     Ok(answer(DoneResponse { success: true, message: "all your tokens were revoked".to_owned() }))
 }
@@ -168,6 +165,13 @@ pub(crate) async fn delete_all(
 fn token_request(message: &PersonalTokenRequest, caller: &Caller) -> Result<TokenRequest, Failure> {
     if message.auto_refresh_window != 0 && message.auto_refresh == 0 && message.expires_at == 0 {
         return Err(unknown_field("AutoRefreshWindow", &["AutoRefresh"]));
+    }
+    // An administrator who means somebody else must not get a token of their own.
+    if !message.user_uuid.is_empty() && message.user_login.is_empty() {
+        let own = record_id(&by_login(caller.view(), caller.login())?.id);
+        if message.user_uuid != own.to_string() {
+            return Err(unknown_field("UserUuid", &["UserLogin"]));
+        }
     }
     let now = caller.app().authenticator().now_micros(caller.view())? / 1_000_000;
     Ok(TokenRequest {

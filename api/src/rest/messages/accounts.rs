@@ -81,6 +81,8 @@ pub(crate) struct PersonalTokenRequest {
     /// The number of seconds for which each use renews the token, or 0 to expire at `ExpiresAt`.
     #[serde(deserialize_with = "number")]
     pub auto_refresh: i64,
+    /// The user's id in a list of tokens. Somebody else's is refused without `UserLogin`.
+    pub user_uuid: String,
     /// The name of `AutoRefresh` in a list of tokens. It is refused for a token without an end.
     #[serde(deserialize_with = "number")]
     pub auto_refresh_window: i64,

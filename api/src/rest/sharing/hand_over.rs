@@ -16,6 +16,7 @@ use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult};
+use crate::request::field_names::check_parameters;
 use crate::service::people::identity::record_id;
 use crate::service::sharing::hand_over::{HandedOver, Heir, ownerless, preview, run, synced_by};
 
@@ -94,6 +95,7 @@ struct Choice {
 
 impl Choice {
     fn of(uri: &Uri) -> Result<Self, Failure> {
+        check_parameters(uri.query(), &["heir", "shares", "keep_links"])?;
         Ok(Query::<Self>::try_from_uri(uri).map_err(|rejection| bad(rejection.body_text()))?.0)
     }
 

@@ -121,7 +121,7 @@ async fn only_an_administrator_changes_the_flag_and_only_on_purpose() {
         assert_eq!(node.status_as(who, "PUT", path, body).await, status, "{}: {path}", who.login);
     }
     let audit = format!("{:?}", node.audit(GroupId::SYSTEM).await);
-    assert!(audit.contains("its members are kept apart"), "{audit}");
+    assert!(audit.contains(r#""members are kept apart", before: "no", after: "yes""#), "{audit}");
     node.stop().await;
 }
 

@@ -45,7 +45,7 @@ async fn only_administrators_give_duties_and_an_older_client_keeps_them() {
     assert_eq!(audit_status(&node, &auditor).await, 403);
     let lines = audit_lines(&node, &admin, "+Action:put-role +Outcome:done").await;
     assert_eq!(column(&lines[0]["Changes"], "/Before"), ["auditor"]);
-    assert!(text_of(&lines[2]["NodePath"]).ends_with("with the duty auditor"), "{lines}");
+    assert_eq!(lines[2]["Changes"][0]["After"], "auditor", "{lines}");
     node.stop().await;
 }
 

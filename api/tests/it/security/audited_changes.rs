@@ -49,6 +49,10 @@ async fn accounts_grants_and_settings_have_their_values_before_and_after() {
     let days = json!({"Days": 30, "Reads": "downloads"});
     let days = logged(&office, "PUT /a/skep/audit/settings", days).await;
     assert_eq!(days, ["", "||retention in days|90|30"]);
+    let gone = logged(&office, "DELETE /a/user/bob", Value::Null).await;
+    assert_eq!(gone[0], "bob");
+    let id = format!("bob||id of the remaining files|{}|", office.bob.id);
+    assert!(gone.contains(&id), "{gone:?}");
     office.node.stop().await;
 }
 

@@ -11,12 +11,14 @@ POST /a/auth/token/personal ReadOnly true Scopes
 POST /a/auth/token/personal ExpiresIn 1 ExpiresAt
 POST /a/auth/token/personal expires_at "9" ExpiresAt
 POST /a/auth/token/personal AutoRefreshWindow 60 AutoRefresh
+POST /a/auth/token/personal UserUuid "sesame" UserLogin
 POST /a/auth/token/s3 Scope ["sesame"] Scopes
 POST /a/auth/token/s3 CanWrite false Scopes
 POST /a/auth/token/document Ptah "sesame" Path
 POST /a/auth/token/revoke Id "sesame" TokenId
 PUT /a/user/guest Disabled true Attributes.locks
 PUT /a/user/guest Enabled false Attributes.locks
+PUT /a/user/bob IsAdmin false Attributes.profile
 PUT /a/user/roles/bob Role ["sesame"] Roles
 PUT /a/role/ROOT_GROUP keepApart true KeepApart
 PUT /a/share/link ShareLink.CreatePassword "sesame" CreatePassword
@@ -64,8 +66,15 @@ async fn an_unknown_field_is_refused_with_the_one_that_was_meant() {
     let sent = json!({"Attributes": r#"{"quota": 1}"#});
     refused("PUT", "/a/workspace/common-files", sent, "Attributes.quota", "Attributes.QUOTA").await;
     refused("DELETE", "/a/skep/sessions?login=bob", Value::Null, "login", "user").await;
-    let others = "/a/auth/tokens?user=bob";
-    assert_eq!(office.node.status_as(&admin, "DELETE", others, Value::Null).await, 400);
+    refused("DELETE", "/a/user/bob?hair=ana", Value::Null, "hair", "heir").await;
+    let too_deep = (0..200).fold(json!(1), |inner, _| json!([inner]));
+    for (method, url, sent) in [
+        ("DELETE", "/a/auth/tokens?user=bob", Value::Null),
+        ("POST", "/a/auth/token/personal?ExpiresAt=9", json!({})),
+        ("POST", "/a/auth/token/personal", json!({"Deep": too_deep, "ReadOnly": true})),
+    ] {
+        assert_eq!(office.node.status_as(&admin, method, url, sent).await, 400, "{url}");
+    }
 
     let form = format!("shareType=3&path=/{PLAN}&expiration=2999-01-01");
     let url = "/ocs/v2.php/apps/files_sharing/api/v1/shares";

@@ -4,7 +4,8 @@
 import { language } from './language';
 import { translator, type Patterns } from './patterns';
 
-type Topic = 'activity' | 'audit' | 'changes' | 'cluster' | 'codes' | 'refusals' | 'rights' | 'values';
+type Topic =
+  'activity' | 'audit' | 'changes' | 'cluster' | 'codes' | 'refusals' | 'rights' | 'values';
 
 const files = import.meta.glob<Record<Topic, Patterns>>('./server/*.json', { import: 'default' });
 // The visitor of a link gets refusals that the server has translated already.

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
+use super::audited_facts::{Facts, bucket};
 use super::audited_names::Names;
 use super::audited_object::AuditedObject;
 use super::rights_change::{Statements, workspace_of};
@@ -15,6 +16,7 @@ use super::{audited_changes, audited_hold, audited_settings};
 use crate::command::{AuditDescription, about, about_refused_step, about_step, about_upload, hex};
 use crate::level::Level;
 use crate::state::audit::{put, shortened};
+use crate::state::buckets::root_rules;
 use crate::state::files::path::{self, Lookup};
 use crate::state::transaction::Transaction;
 use crate::state::{GroupKind, limits};
@@ -22,7 +24,7 @@ use crate::store::StateError;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{
     AuditRecord, Command, Done, EntryKind, EntryPath, Rejection, RejectionCode, TreeBatch,
-    TreeCommand, batch_step, command, tree_command,
+    TreeCommand, batch_step, command, key_command, tree_command,
 };
 
 /// The rights and the object that a command may change, at one moment.
@@ -30,6 +32,8 @@ use crate::wire::meta::v1::{
 pub(super) struct AuditedState {
     rights: Statements,
     object: Option<AuditedObject>,
+    /// The root and the rules of a bucket, from level 5 on.
+    bucket: Option<(EntryId, Facts)>,
 }
 
 impl AuditedState {
@@ -40,9 +44,13 @@ impl AuditedState {
             Statements::of(transaction.state(), command)?
         };
         if transaction.level() < Level::TWO {
-            return Ok(Self { rights, object: None });
+            return Ok(Self { rights, ..Self::default() });
         }
-        Ok(Self { rights, object: AuditedObject::of(transaction.state(), command)? })
+        let bucket = match bucket_of(command).filter(|_| transaction.level() >= Level::FIVE) {
+            Some(root) => Some((root, bucket::rules(&root_rules::of(transaction.state(), root)?))),
+            None => None,
+        };
+        Ok(Self { rights, object: AuditedObject::of(transaction.state(), command)?, bucket })
     }
 
     /// Describes how a later state differs.
@@ -149,6 +157,12 @@ fn record_success(
             let names = Names::of(transaction)?;
             record.changes = audited_changes::changes(&names)?;
             about.subject = names.subject(command, about.action, &about.subject)?;
+        } else if let (Some((root, was)), Some((_, is))) = (&before.bucket, &after.bucket) {
+            audited_changes::add_differences(&mut record.changes, was, is);
+            let path = path::of_id(*root);
+            about.subject =
+                BasePaths::default().readable(transaction, about.subject, Some(&path))?;
+            record.entry = path.base;
         } else {
             let detail = audited_hold::detail(command, done);
             record.detail = shortened(detail.unwrap_or_else(|| before.until(&after, level)));
@@ -191,7 +205,8 @@ fn record_rejection(
     let Some(mut about) = about else { return Ok(()) };
     if lists_changes(transaction) {
         // No changes say what was tried, so the subject keeps its values.
-        about.subject = Names::of(transaction)?.in_text(&shortened(about.subject))?;
+        about.subject =
+            Names::of(transaction)?.in_subject(about.action, &shortened(about.subject))?;
     }
     let result = AuditRecord {
         entry: entry_id_at(transaction, about.path)?,
@@ -201,6 +216,14 @@ fn record_rejection(
     };
     let mut bases = BasePaths::default();
     write_record(transaction, command, about, result, &mut bases)
+}
+
+/// Returns the root of the bucket whose rules a command sets.
+fn bucket_of(command: &Command) -> Option<EntryId> {
+    let Some(command::What::Tree(tree)) = &command.what else { return None };
+    let Some(tree_command::What::Key(key)) = &tree.what else { return None };
+    let Some(key_command::What::SetRules(set)) = &key.what else { return None };
+    EntryId::try_from(set.root.as_ref()).ok()
 }
 
 fn creates_folder(command: &Command) -> bool {

@@ -25,7 +25,6 @@ const CONTEXT_BYTES: usize = 60;
 /// that nobody can push a change of rights out of its line.
 pub(super) fn changes(names: &Names<'_>) -> Result<Vec<AuditChange>, StateError> {
     let mut changes = Vec::new();
-    let mut bytes = 0;
     let mut rows = Vec::from_iter(names.rows());
     rows.sort_by_key(|(key, _)| match key.first().copied().unwrap_or_default() {
         UserRolesKey::NUMBER => 0,
@@ -35,18 +34,27 @@ pub(super) fn changes(names: &Names<'_>) -> Result<Vec<AuditChange>, StateError>
     for (key, row) in rows {
         let was = facts_of(names, key, row.was.as_ref())?;
         let is = facts_of(names, key, row.is.as_ref())?;
-        for change in differences(&was, &is) {
-            if bytes > CHANGES_BYTES_MAX {
-                let field = "further changes".to_owned();
-                let after = "not listed".to_owned();
-                changes.push(AuditChange { field, after, ..AuditChange::default() });
-                return Ok(changes);
-            }
-            bytes += change.encoded_len();
-            changes.push(change);
+        if !add_differences(&mut changes, &was, &is) {
+            break;
         }
     }
     Ok(changes)
+}
+
+/// Adds the differences between two states of a record. Returns false if not all of them fit.
+pub(super) fn add_differences(changes: &mut Vec<AuditChange>, was: &Facts, is: &Facts) -> bool {
+    let mut bytes: usize = changes.iter().map(Message::encoded_len).sum();
+    for change in differences(was, is) {
+        if bytes > CHANGES_BYTES_MAX {
+            let field = "further changes".to_owned();
+            let after = "not listed".to_owned();
+            changes.push(AuditChange { field, after, ..AuditChange::default() });
+            return false;
+        }
+        bytes += change.encoded_len();
+        changes.push(change);
+    }
+    true
 }
 
 fn differences(was: &Facts, is: &Facts) -> Vec<AuditChange> {

@@ -4,6 +4,7 @@
 //! These texts are stored, so a change of one needs a new level.
 
 mod access;
+pub(super) mod bucket;
 mod people;
 mod settings;
 

@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use prost::Message;
-use skep_placement::ids::{DatasourceId, NodeId, RecordId};
+use skep_placement::ids::{DatasourceId, DeviceId, NodeId, RecordId};
 
 use crate::keys::{
-    DatasourceKey, NodeKey, PolicyKey, RoleKey, StateKey, TokenByIdKey, TokenKey, UserGroupKey,
-    UserKey, WorkspaceKey,
+    DatasourceKey, DeviceKey, NodeKey, PolicyKey, RoleKey, StateKey, TokenByIdKey, TokenKey,
+    UserGroupKey, UserKey, WorkspaceKey,
 };
 use crate::state::overlay::ChangedRow;
 use crate::state::people::{ROOT_GROUP, optional_id};
@@ -18,7 +18,7 @@ use crate::state::rights::DENIALS;
 use crate::state::transaction::Transaction;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::identity_command::What;
-use crate::wire::meta::v1::{Command, IdentityCommand, command};
+use crate::wire::meta::v1::{Command, DeviceRecord, IdentityCommand, command};
 
 /// The number of grants that a subject names.
 const GRANTS_MAX: usize = 20;
@@ -89,6 +89,10 @@ impl<'a> Names<'a> {
         Ok(self.record(&NodeKey { node: NodeId(node) })?.unwrap_or_default().name)
     }
 
+    pub(super) fn of_device(&self, device: &DeviceRecord) -> Result<String, StateError> {
+        Ok(format!("{}:{}", self.of_node(device.node)?, device.label))
+    }
+
     /// Replaces each known id in a text, whether it has dashes or not.
     pub(super) fn in_text(&self, text: &str) -> Result<String, StateError> {
         let separates = |sign: char| !sign.is_ascii_alphanumeric() && sign != '-';
@@ -131,18 +135,43 @@ impl<'a> Names<'a> {
                 Some(_) | None => {}
             }
         }
-        match (action, older.parse()) {
-            ("set-roles" | "set-members", _) => self.in_text(first),
-            ("put-sign-in-rules", _) => Ok(String::new()),
+        match action {
+            "set-roles" | "set-members" => self.in_text(first),
+            "put-sign-in-rules" => Ok(String::new()),
+            _ => self.in_subject(action, older),
+        }
+    }
+
+    /// Replaces the ids in a subject, and the number of a node, device or datasource at its start.
+    pub(super) fn in_subject(&self, action: &str, subject: &str) -> Result<String, StateError> {
+        let (first, rest) = subject.split_at(subject.find(' ').unwrap_or(subject.len()));
+        let name = match (action, first.parse()) {
             (
-                "change-datasource" | "set-profile" | "freeze-datasource" | "unfreeze-datasource",
+                "drain-node" | "undrain-node" | "set-zone" | "replace-node" | "remove-node"
+                | "forget-node" | "declare-node-lost" | "replace-voter",
+                Ok(node),
+            ) => Some(self.of_node(node)?),
+            (
+                "set-weight" | "set-device-state" | "device-out" | "device-back" | "remove-device"
+                | "replace-device",
+                Ok(device),
+            ) => {
+                let record = self.record(&DeviceKey { device: DeviceId(device) })?;
+                record.map(|device| self.of_device(&device)).transpose()?
+            }
+            (
+                "change-datasource"
+                | "set-profile"
+                | "freeze-datasource"
+                | "unfreeze-datasource"
+                | "spread-datasource",
                 Ok(number),
             ) => {
-                let record = self.record(&DatasourceKey { datasource: DatasourceId(number) })?;
-                Ok(record.map_or_else(|| older.to_owned(), |record| record.name))
+                self.record(&DatasourceKey { datasource: DatasourceId(number) })?.map(|it| it.name)
             }
-            _ => self.in_text(older),
-        }
+            _ => None,
+        };
+        name.filter(|it| !it.is_empty()).map_or_else(|| self.in_text(subject), |it| Ok(it + rest))
     }
 }
 

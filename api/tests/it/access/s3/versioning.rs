@@ -125,3 +125,25 @@ async fn neither_a_dry_run_nor_a_cell_reports_a_change_that_the_bucket_refuses()
     office.expect_s3(bob, &format!("DELETE {shared} 403\nGET {shared} 200")).await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_audit_log_has_a_buckets_rules_before_and_after() {
+    let office = Office::with_bucket().await;
+    let Office { node, admin, .. } = &office;
+    office.enable_versioning().await;
+    for days in [30, 1] {
+        let rules = format!(
+            "<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status><Filter/>\
+             <Expiration><Days>{days}</Days></Expiration></Rule></LifecycleConfiguration>"
+        );
+        assert_eq!(office.sdk(admin, "PUT /pics?lifecycle", &rules).await.status, 200);
+    }
+    let query = json!({"Query": "+Action:set-bucket-rules"});
+    let lines = node.call_as(admin, "POST", "/a/log/audit", query).await["Logs"].take();
+    let shorter = "before: rule old = enabled, expires after 30 days; \
+                   after: rule old = enabled, expires after 1 days";
+    assert_eq!(lines[0]["Detail"], shorter);
+    assert_eq!(lines[2]["Detail"], "before: versioning = no; after: versioning = yes");
+    assert!(text_of(&lines[2]["NodePath"]).ends_with("pics"), "{lines}");
+    office.node.stop().await;
+}

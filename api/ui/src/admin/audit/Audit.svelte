@@ -155,7 +155,9 @@
                   </b>
                   {actionOf(event)}{/if}
               </td>
-              <td title={itemOf(event)}><bdi>{itemOf(event)}</bdi> <span class="soft">{changedFieldsOf(event)}</span></td><td class="log-address soft">
+              <td title={itemOf(event)}>
+                <bdi>{itemOf(event)}</bdi> <span class="soft">{changedFieldsOf(event)}</span>
+              </td><td class="log-address soft">
                 {event.RemoteAddress}
               </td>
             </tr>

@@ -60,7 +60,9 @@
   subtitle="{formatDate(event.Ts)}, {formatExactTime(event.Ts)}"
   {onclose}
 >
-  {#if event.Changes?.length}<EventChanges changes={event.Changes} />{:else if event.Detail}<EventDetail detail={event.Detail} />{/if}
+  {#if event.Changes?.length}<EventChanges
+      changes={event.Changes}
+    />{:else if event.Detail}<EventDetail detail={event.Detail} />{/if}
   <dl class="facts">
     {#each facts as [term, value] (term)}<dt class="nobreak">{term}</dt>
       <dd>{value}</dd>{/each}

@@ -8,6 +8,7 @@ use crate::keys::{
     DesktopWorkspacesKey, FactorsKey, RoleKey, TokenKey, UserGroupKey, UserKey, UserRolesKey,
 };
 use crate::state::people::{profile_name, profile_of};
+use crate::state::read;
 use crate::state::resource_policy::Visibility;
 use crate::wire::meta::v1::{
     DesktopWorkspaces, FactorsRecord, RoleRecord, TokenKind, TokenRecord, UserGroupRecord,
@@ -21,7 +22,7 @@ const PLAIN_ATTRIBUTES: [(&str, &str); 3] = [
     ("skep:muted_tokens", "muted tokens"),
 ];
 
-pub(super) fn user(names: &Names<'_>, _: &UserKey, user: &UserRecord) -> Stated {
+pub(super) fn user(names: &Names<'_>, key: &UserKey, user: &UserRecord) -> Stated {
     let connected = user.connected.as_deref().cloned().unwrap_or_default();
     let mut facts = Facts::of(&user.login)
         .text("email", &user.email)
@@ -39,6 +40,10 @@ pub(super) fn user(names: &Names<'_>, _: &UserKey, user: &UserRecord) -> Stated 
         .number("quota in bytes", user.quota_bytes)
         .number("quota in items", user.quota_entries)
         .visibility(names, &Visibility::of_user(user))?;
+    if read::get(names.state(), key)?.is_none() {
+        // The homes of a deleted user have no other name.
+        facts = facts.text("id of the remaining files", key.user.to_string());
+    }
     for (key, value) in &user.attributes {
         facts = match PLAIN_ATTRIBUTES.iter().find(|(plain, _)| plain == key) {
             Some((_, field)) => facts.text(field, names.in_text(value)?),

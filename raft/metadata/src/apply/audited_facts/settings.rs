@@ -49,7 +49,7 @@ pub(super) fn node(_: &Names<'_>, _: &NodeKey, node: &NodeRecord) -> Stated {
 }
 
 pub(super) fn device(names: &Names<'_>, _: &DeviceKey, device: &DeviceRecord) -> Stated {
-    Ok(Facts::of(format!("{}:{}", names.of_node(device.node)?, device.label))
+    Ok(Facts::of(names.of_device(device)?)
         .number("weight in GiB", device.weight)
         .text("state", word(device.state().as_str_name(), "DEVICE_STATE_")))
 }

@@ -101,7 +101,7 @@ async fn a_policy_shows_with_the_links_and_passes_to_nothing_else() {
     assert_eq!(listed["Author"], "eve");
     assert_eq!(listed["Readable"], json!(["pub/*"]));
     let lines = format!("{:?}", office.node.audit(GroupId::SYSTEM).await);
-    assert!(lines.contains("anybody may read pub/*"), "{lines}");
+    assert!(lines.contains(r#""anybody may read", before: "", after: "pub/*""#), "{lines}");
 
     let forged = json!({"objects": [{"is_prefix": true}], "author": eve.id});
     let attributes = json!({"DEFAULT_RIGHTS": "rw", "public_reading": forged}).to_string();
