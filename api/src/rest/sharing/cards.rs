@@ -138,8 +138,8 @@ pub(super) async fn card(caller: &Caller, share: &Share) -> Result<ShareCard, Fa
     if card.policies_context_editable {
         card.policies = policies_json(&card.uuid, &share.visibility());
     }
-    card.resumable = resumable_items(caller, share).await?;
     let seen = roots::seen_by(caller, share).await?;
+    card.resumable = resumable_items(caller, share, &seen).await?;
     for (root, seen) in record.roots.iter().zip(seen) {
         let mut node = TreeNode {
             kind: if root.is_file { "LEAF" } else { "COLLECTION" },

@@ -1,6 +1,7 @@
 //! The call that resumes a cell or a link after its item was replaced.
 
 use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
@@ -11,6 +12,7 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult};
 use crate::limits;
 use crate::rest::messages::DoneResponse;
+use crate::service::paths::place::Place;
 use crate::service::people::identity::record_id;
 use crate::service::sharing::Share;
 use crate::service::sharing::resuming::{offers, resume};
@@ -60,10 +62,12 @@ pub(crate) async fn resume_share(request: RestRequest) -> RestResult {
 pub(super) async fn resumable_items(
     caller: &Caller,
     share: &Share,
+    seen: &[Option<(Place, Entry)>],
 ) -> Result<Vec<ResumableItem>, Failure> {
-    let items = Box::pin(offers(caller, share)).await?.into_iter().map(|offer| ResumableItem {
-        uuid: record_id(&offer.root.entry).to_string(),
-        path: offer.path.to_string(),
-    });
+    let items =
+        Box::pin(offers(caller, share, seen)).await?.into_iter().map(|offer| ResumableItem {
+            uuid: record_id(&offer.root.entry).to_string(),
+            path: offer.path.to_string(),
+        });
     Ok(items.collect())
 }

@@ -5,27 +5,27 @@
 //! Invariant: the hidden source is deleted only after this has succeeded, even if the job was
 //! stopped. Every step is idempotent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    Actor, AdoptAttachments, AttachmentsQuery, CarriedDownloads, DownloadsQuery, EntryPath,
-    FollowMove, JobRecord, LocateQuery, WalkPage, WorkspaceCommand, WorkspaceRecord, answer,
-    command, query, tree_command, workspace_command,
+    Actor, AdoptAttachments, AttachmentsQuery, BinRole, CarriedDownloads, DownloadsQuery,
+    EntryPath, FollowMove, JobRecord, LocateQuery, WalkPage, WorkspaceCommand, WorkspaceRecord,
+    answer, command, query, tree_command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId};
 
 use super::duplicates::by_id;
-use super::job_id;
 use super::position::JobPosition;
 use super::remove_source::hidden_source_path;
 use super::staged_copy::staged_root;
 use super::unrestricted::Unrestricted;
 use super::worker::cluster_context;
+use super::{TransferParameters, job_id};
 use crate::error_code::Failure;
-use crate::service::sharing::moved_root::MovedEntry;
+use crate::service::sharing::moved_root::{Journey, MovedEntry};
 use crate::service::{Service, command_of, id_bytes};
 
 /// The number of shares that one command changes.
@@ -46,15 +46,34 @@ pub(super) async fn complete(
     let Some(source) = from.stat(hidden.clone()).await? else { return Ok(()) };
     let view = service.metadata().system(cluster_context("job-cleanup").deadline()).await?;
     let root = id_bytes(staged_root(job, position).0);
-    let arrival = ArrivedItem { service, position, from, to, view };
-    arrival.follow(&Successors::from([(source.entry, root.clone())])).await?;
+    let parameters = TransferParameters::from_json(&job.parameters_json).unwrap_or_default();
+    let target = position.target.as_deref().and_then(|path| path.parse().ok());
+    let journey = match parameters.home_move {
+        Some(home) if home.is_spreading() => Journey::Spreading,
+        Some(_) => Journey::HandOver,
+        None => Journey::Item(target.unwrap_or_default()),
+    };
+    let waiting = Successors::new();
+    let mut arrival = ArrivedItem { service, position, from, to, view, journey, waiting };
+    arrival.follow(&Successors::from([(source.entry, root.clone())]), Vec::new()).await?;
     let mut after = Vec::new();
     while let Some(mut page) = from.walk(hidden.clone(), 0, &after).await? {
-        arrival.follow(&arrival.successors(&root, &page, &after).await?).await?;
+        let successors = arrival.successors(&root, &page, &after).await?;
+        arrival.follow(&successors, bins_in(&page)).await?;
         let Some(last) = page.entries.pop().filter(|_| page.more) else { break };
         after = last.names;
     }
+    for (entry, successor) in &arrival.waiting {
+        arrival.redirect(entry, successor).await?;
+    }
     Ok(())
+}
+
+/// Returns the ids of the recycle bins on a page, including those that were themselves deleted.
+fn bins_in(page: &WalkPage) -> Vec<Bytes> {
+    let entries = page.entries.iter().filter_map(|walked| walked.entry.as_ref());
+    let bins = entries.filter(|it| it.is_bin() || it.bin_role() == BinRole::Bin);
+    bins.map(|bin| bin.entry.clone()).collect()
 }
 
 struct ArrivedItem<'a> {
@@ -63,6 +82,9 @@ struct ArrivedItem<'a> {
     from: Unrestricted<'a>,
     to: Unrestricted<'a>,
     view: SystemView,
+    journey: Journey,
+    /// The entries of a home whose shares and grants follow last, when its bins hide what they did.
+    waiting: Successors,
 }
 
 impl ArrivedItem<'_> {
@@ -91,18 +113,36 @@ impl ArrivedItem<'_> {
         Ok(successors)
     }
 
-    async fn follow(&self, successors: &Successors) -> Result<(), Failure> {
+    async fn follow(&mut self, successors: &Successors, bins: Vec<Bytes>) -> Result<(), Failure> {
         for (entry, successor) in successors {
-            self.redirect(entry, successor).await?;
+            let alone = || BTreeSet::from([entry.clone()]);
+            if matches!(self.journey, Journey::Item(_)) {
+                self.redirect(entry, successor).await?;
+            } else if rights::opens_any(&self.view, self.from.datasource, &alone())? {
+                self.waiting.insert(entry.clone(), successor.clone());
+            }
         }
+        // A bin has no rows, but its places tell what it held before it came into a share.
+        let places = AttachmentsQuery { entries: bins, skip: 0, places_only: true };
+        self.carry(successors, places).await?;
         let entries = successors.keys().cloned().collect();
-        let mut wanted = AttachmentsQuery { entries, ..AttachmentsQuery::default() };
+        self.carry(successors, AttachmentsQuery { entries, ..AttachmentsQuery::default() }).await
+    }
+
+    async fn carry(
+        &self,
+        successors: &Successors,
+        mut wanted: AttachmentsQuery,
+    ) -> Result<(), Failure> {
+        wanted.entries.retain(|entry| successors.contains_key(entry));
         while !wanted.entries.is_empty() {
             let mut page = self.from.attachments(wanted.clone()).await?;
             wanted.entries.drain(..wanted.entries.len().min(page.entries_done as usize));
             wanted.skip = page.skip;
             for found in &mut page.found {
                 found.entry = successors.get(&found.entry).cloned().unwrap_or_default();
+                // A command of level 4 cannot have this field.
+                found.places_elsewhere = 0;
             }
             self.adopt(AdoptAttachments { entries: page.found, downloads: Vec::new() }).await?;
         }
@@ -125,7 +165,7 @@ impl ArrivedItem<'_> {
             past: self.from.past_of(entry).await?,
             datasource: self.to.datasource,
             successor: located,
-            target: self.position.target.as_deref().unwrap_or_default().parse()?,
+            journey: &self.journey,
         };
         while !shares.is_empty() || !grants.is_empty() {
             let mut follow = FollowMove {

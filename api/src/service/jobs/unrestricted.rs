@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use skep_metadata::level::Level;
+use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
     Actor, Attachments, AttachmentsPage, AttachmentsQuery, Entry, EntryPath, Query, StatQuery,
     TreeCommand, WalkPage, WalkQuery, answer, command, query, tree_command,
@@ -61,6 +62,7 @@ impl<'a> Unrestricted<'a> {
             return required(None, "attachments");
         };
         for found in &mut page.found {
+            drop_namesakes(found);
             if self.service.metadata().level() < Level::FIVE {
                 found.stays.clear();
             }
@@ -85,5 +87,18 @@ impl<'a> Unrestricted<'a> {
             .propose(self.datasource.into(), command, context.deadline())
             .await?;
         Ok(())
+    }
+}
+
+/// Removes the relatives of an entry's last folders from the places that it had before. The next
+/// datasource compares folders by lineage, and would take its time in those for one in these.
+fn drop_namesakes(past: &mut Attachments) {
+    let Some((last, former)) = past.places.split_last_mut() else { return };
+    let last = last.ancestors.as_chunks::<16>().0;
+    let is_namesake =
+        |id: &[u8; 16]| !last.contains(id) && last.iter().any(|it| lineage::are_related(it, id));
+    for place in former.iter_mut().skip(past.places_elsewhere as usize) {
+        let folders = place.ancestors.as_chunks::<16>().0.iter().copied();
+        place.ancestors = folders.filter(|id| !is_namesake(id)).flatten().collect();
     }
 }

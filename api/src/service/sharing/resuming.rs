@@ -1,10 +1,13 @@
 //! Resumes a share whose item was deleted, on the entry that has that item's path now. Many
-//! programs save a file by deleting it and writing a new one.
+//! programs save a file by deleting it and writing a new one. A share that has lost the way to its
+//! item is resumed on that item, through another of its owner's workspaces.
 //!
 //! Invariant: only the owner resumes, and gives no more than a new share could. The address, the
 //! members and all limits stay, and the earlier past of the entry is hidden.
 
-use skep_metadata::wire::meta::v1::{PutShare, WorkspaceRoot, answer, query, workspace_command};
+use skep_metadata::wire::meta::v1::{
+    Entry, PutShare, WorkspaceRoot, answer, query, workspace_command,
+};
 use skep_placement::ids::{DatasourceId, RecordId};
 
 use super::links::broken_rules;
@@ -12,6 +15,7 @@ use super::roots::{self, Selected, entry_of};
 use super::{Share, ShareOperation, authorize, forbidden, propose};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
+use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 
@@ -24,12 +28,24 @@ pub(crate) struct ResumableRoot {
     pub(crate) path: UserPath,
 }
 
-/// Returns the entries on which the caller could resume a share.
-pub(crate) async fn offers(caller: &Caller, share: &Share) -> Result<Vec<ResumableRoot>, Failure> {
+/// A root that its share no longer shows.
+struct EndedRoot {
+    position: usize,
+    /// False if its entry exists, but the owner does not find it in the parent workspace.
+    is_deleted: bool,
+}
+
+/// Returns the entries on which the caller could resume a share. `seen` is the result of
+/// [`roots::seen_by`].
+pub(crate) async fn offers(
+    caller: &Caller,
+    share: &Share,
+    seen: &[Option<(Place, Entry)>],
+) -> Result<Vec<ResumableRoot>, Failure> {
     if share.owner() != caller.user() {
         return Ok(Vec::new());
     }
-    let ended = ended_roots(caller, share).await?;
+    let ended = ended_roots(caller, share, seen).await?;
     if ended.is_empty() || has_expired(caller, share).await? {
         return Ok(Vec::new());
     }
@@ -47,16 +63,21 @@ pub(crate) async fn resume(
     if has_expired(caller, &share).await? {
         return Err(conflict("this share has expired, or its downloads are used up"));
     }
-    let ended = ended_roots(caller, &share).await?;
+    let seen = roots::seen_by(caller, &share).await?;
+    let ended = ended_roots(caller, &share, &seen).await?;
     if ended.is_empty() {
         return Ok(());
     }
+    let why_not = if ended.iter().any(|it| it.is_deleted) {
+        "no matching item has the path of the deleted one; restore that, or reload the share. If \
+         its home has moved since the deletion, share the item anew"
+    } else {
+        "none of your workspaces lets you download the shared item; ask an administrator for access"
+    };
     let mut found = replacements(caller, &share, ended).await?;
     found.retain(|it| chosen.is_empty() || chosen.contains(&record_id(&it.root.entry)));
     if found.is_empty() {
-        return Err(conflict(
-            "no matching item has the path of the deleted one; restore that, or reload the share",
-        ));
+        return Err(conflict(why_not));
     }
     let mut resumed = Vec::new();
     for ResumableRoot { position, root, .. } in found {
@@ -93,15 +114,20 @@ async fn has_expired(caller: &Caller, share: &Share) -> Result<bool, Failure> {
     Ok(is_used_up || (1..=caller.facts().now_micros).contains(&record.access_end))
 }
 
-/// Returns the positions of the roots that were deleted, also if a save has brought them back.
-async fn ended_roots(caller: &Caller, share: &Share) -> Result<Vec<usize>, Failure> {
+/// Returns the roots that the owner cannot open, and those that a save has brought back.
+async fn ended_roots(
+    caller: &Caller,
+    share: &Share,
+    seen: &[Option<(Place, Entry)>],
+) -> Result<Vec<EndedRoot>, Failure> {
     let mut ended = Vec::new();
     for (position, root) in share.record.roots.iter().enumerate() {
         let datasource = DatasourceId(root.datasource);
         let context = caller.context().continued();
         let found = caller.service().located(datasource, entry_of(&root.entry), &context).await?;
-        if found.is_none_or(|found| !found.is_open_to_share(root.shared_at)) {
-            ended.push(position);
+        let is_deleted = found.is_none_or(|found| !found.is_open_to_share(root.shared_at));
+        if is_deleted || matches!(seen.get(position), Some(None)) {
+            ended.push(EndedRoot { position, is_deleted });
         }
     }
     Ok(ended)
@@ -110,13 +136,19 @@ async fn ended_roots(caller: &Caller, share: &Share) -> Result<Vec<usize>, Failu
 async fn replacements(
     caller: &Caller,
     share: &Share,
-    ended: Vec<usize>,
+    ended: Vec<EndedRoot>,
 ) -> Result<Vec<ResumableRoot>, Failure> {
     use ErrorCode::{BadRequest, Forbidden, NameInvalid, NotFound};
     let known = &share.record.roots;
     let mut found: Vec<ResumableRoot> = Vec::new();
-    for position in ended {
-        let new = match replacement(&caller.continued(), &known[position], position).await {
+    for EndedRoot { position, is_deleted } in ended {
+        let caller = &caller.continued();
+        let new = if is_deleted {
+            replacement(caller, &known[position], position).await
+        } else {
+            other_way(caller, &known[position], position).await
+        };
+        let new = match new {
             Err(it) if matches!(it.code, NotFound | Forbidden | BadRequest | NameInvalid) => None,
             other => other?,
         };
@@ -148,6 +180,19 @@ async fn replacement(
     let root = WorkspaceRoot { name: old.name.clone(), ..roots::resolve(caller, &selected).await? };
     let fits = root.entry == namesake.entry && root.is_file == old.is_file;
     Ok(fits.then_some(ResumableRoot { position, root, path: selected.path }))
+}
+
+/// Finds the entry of `old` in the caller's workspaces. Fails if the caller cannot share it.
+async fn other_way(
+    caller: &Caller,
+    old: &WorkspaceRoot,
+    position: usize,
+) -> Result<Option<ResumableRoot>, Failure> {
+    let selected = Selected { uuid: record_id(&old.entry).to_string(), ..Selected::default() };
+    let root = WorkspaceRoot { name: old.name.clone(), ..roots::resolve(caller, &selected).await? };
+    let is_other = root.from_workspace != old.from_workspace || root.from_root != old.from_root;
+    let place = roots::in_parent(caller, &root).await?.filter(|_| is_other);
+    Ok(place.map(|place| ResumableRoot { position, root, path: place.path().clone() }))
 }
 
 fn conflict(why: &str) -> Failure {

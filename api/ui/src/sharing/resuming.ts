@@ -12,7 +12,7 @@ export function resume({ Uuid, Label, Resumable = [] }: Cell | Link) {
   const NodeUuids = Resumable.map((item) => item.Uuid);
   openDialog(Confirm, {
     title: t`Resume “${Label}”?`,
-    text: t`The shared item was replaced. Everyone who had access gets what is now at ${paths}, without its earlier versions.`,
+    text: t`The shared item was replaced or moved. Everyone who had access gets what is now at ${paths}, without its earlier versions.`,
     action: t`Resume`,
     async onsubmit() {
       await post('/a/skep/share/resume', { Uuid, NodeUuids });

@@ -88,7 +88,7 @@ export function summaryOf(share: Cell | Link) {
         downloadsOf(share),
       ]
     : [share.Description, sizeOf(share)];
-  const ended = share.Resumable?.length && t`its item was replaced`;
+  const ended = share.Resumable?.length && t`its item was replaced or moved`;
   return [ended, ...parts, expiry].filter(Boolean).join(' · ');
 }
 

@@ -46,8 +46,9 @@ pub(super) fn page(
             found.stays = Itinerary::of(state, entry)?.leaving_at(stamp);
             bytes += found.places.iter().map(Message::encoded_len).sum::<usize>();
             bytes += found.stays.iter().map(Message::encoded_len).sum::<usize>();
-            found.shares_ended_at =
-                read::get(state, &ByIdKey { entry })?.unwrap_or_default().shares_ended_at;
+            let record = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
+            found.shares_ended_at = record.shares_ended_at;
+            found.places_elsewhere = u32::try_from(record.earlier_places.len()).unwrap_or(0);
             page.found.push(found);
         }
         if bytes >= limits::ATTACHMENTS_PAGE_BYTES {

@@ -82,6 +82,8 @@ async fn a_rule_on_paths_hides_only_the_past_of_a_folder_that_has_moved() {
     let members = [(bob.id.as_str(), "r")];
     let staying = node.create_cell(&ana.token, "Stays", &["personal-files/old/stays"], &members);
     let staying = staying.await;
+    let single = node.create_cell(&ana.token, "One", &["personal-files/old/stays/file"], &members);
+    let single = single.await;
     office.save("personal-files/old/stays/file", "second").await;
     office.relocate("personal-files/old", "common-files/old").await;
     office.relocate("common-files/old", "personal-files/old").await;
@@ -102,7 +104,9 @@ async fn a_rule_on_paths_hides_only_the_past_of_a_folder_that_has_moved() {
             office.spread_home("ana").await;
         }
         assert_eq!(office.versions_for_bob(&wandering, "plan.txt").await, 1, "{moves} moves");
-        assert_eq!(office.versions_for_bob(&staying, "file").await, 2, "{moves} moves");
+        for cell in [&staying, &single] {
+            assert_eq!(office.versions_for_bob(cell, "file").await, 2, "{moves} moves");
+        }
     }
     worker.stop().await;
     office.close().await;

@@ -28,6 +28,7 @@ pub(crate) fn origin_of(
         deleted_at,
         deleted_by,
         recycled_at,
+        created_at,
         ..
     } = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
     if recycled_at == 0 && recycled_from.is_empty() {
@@ -39,7 +40,8 @@ pub(crate) fn origin_of(
         recycled_from,
         recycled_as,
         saved_into,
-        deleted_at,
+        // Shares judge an entry that was put into the bin by its creation, which its copy lacks.
+        deleted_at: if deleted_at == 0 { created_at } else { deleted_at },
         deleted_by,
         note_json,
     }))
