@@ -1,9 +1,15 @@
 //! Shares show and allow the same after their home has moved. The random test across protocols
 //! covers the usual steps, and these tests those that it cannot draw.
 
-use serde_json::{Value, json};
-use skep_placement::ids::RecordId;
+use std::time::Duration;
 
+use futures_util::future::join;
+use serde_json::{Value, json};
+use skep_metadata::wire::meta::v1::{CancelJob, Command, JobCommand, command, job_command};
+use skep_placement::ids::{DatasourceId, GroupId, RecordId};
+use tokio::time::{Instant, sleep};
+
+use super::MOVE_ROUTE;
 use crate::people_fixtures::{Person, column};
 use crate::shares::TestShare;
 use crate::sharing::{Office, PLAN, PLANS, card_path};
@@ -27,6 +33,36 @@ impl Office {
         let headers = [("authorization", bearer.as_str()), ("destination", target.as_str())];
         let moved = self.node.visit("MOVE", &format!("/dav/{from}"), &headers, "").await;
         assert!(moved.status.is_success(), "{}", moved.text());
+    }
+
+    /// Stops a move of Ana's home once it has closed the home and `is_due` holds, and repeats it.
+    async fn spread_home_interrupted(&self, is_due: impl Fn() -> bool) {
+        let Self { node, ana, .. } = self;
+        let old_part = node.home_group(&ana.id);
+        let mut request = self.planned_move("ana").await;
+        let deadline = Instant::now() + Duration::from_secs(60);
+        let stopping = async {
+            while node.home_group(&ana.id) == old_part && Instant::now() < deadline {
+                let part = node.metadata.system_stale().datasource(DatasourceId(old_part.0));
+                let closed = part.ok().flatten().expect("a part").closed_homes.pop();
+                if let Some(closed) = closed.filter(|_| is_due()) {
+                    let what = Some(job_command::What::Cancel(CancelJob { job: closed.job }));
+                    let what = Some(command::What::Job(JobCommand { what }));
+                    let cancel = Command { what, ..Command::default() };
+                    let _may_be_late =
+                        node.metadata.propose(GroupId::SYSTEM, cancel, deadline).await;
+                    return;
+                }
+                sleep(Duration::from_millis(1)).await;
+            }
+        };
+        let admin = node.admin().await;
+        join(node.status_as(&admin, "POST", MOVE_ROUTE, request.clone()), stopping).await;
+        while request["Job"] != "" {
+            request["Job"] =
+                self.administer("POST", MOVE_ROUTE, request.clone()).await["Job"].take();
+        }
+        assert_ne!(node.home_group(&ana.id), old_part);
     }
 
     /// Gives Bob a new session, after the clock has skipped the end of his last one.
@@ -54,10 +90,19 @@ async fn a_bin_that_has_entered_a_cell_keeps_its_secrets() {
     assert_eq!(office.send(ana, "DELETE", &format!("/dav/{}/diary", own.slug)).await.status, 204);
     office.save(&format!("{}/recycle_bin/put", own.slug), "private").await;
     office.relocate("personal-files/own", &format!("{PLANS}/own")).await;
-    for moves in 0..3 {
-        if moves > 0 {
-            office.spread_home("ana").await;
+    let part_of_cell = || {
+        let found = node.metadata.system_stale().workspace_by_slug(&cell.slug);
+        found.ok().flatten().expect("a cell").roots[0].datasource
+    };
+    for moves in 0..4 {
+        let before = part_of_cell();
+        match moves {
+            0 => {}
+            1 => office.spread_home("ana").await,
+            2 => office.spread_home_interrupted(|| true).await,
+            _ => office.spread_home_interrupted(|| part_of_cell() != before).await,
         }
+        assert_eq!(office.on_plan(bob, "GET", &cell).await, 200, "after {moves} moves");
         for name in ["diary", "put"] {
             let read = async |who, top: &str| {
                 office.send(who, "GET", &format!("/dav/{top}/own/recycle_bin/{name}")).await.status
@@ -192,6 +237,24 @@ async fn a_share_keeps_its_workspace_and_is_resumed_once_it_has_lost_that() {
     assert_eq!(office.stranger("GET", &from_above, "/dav/plan.txt").await.status, 404);
     assert_eq!(resume().await, 200);
     assert_eq!(office.stranger("GET", &from_above, "/dav/plan.txt").await.text(), "2");
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hand_over_keeps_a_workspace_above_the_homes() {
+    let office = Office::spread().await;
+    let worker = office.node.start_worker();
+    office.show_all_homes().await;
+    let top = json!({"RootNodes": {"all": {"Path": "personal/"}}, "AllowOverlap": true});
+    office.administer("PUT", "/a/workspace/desk", top).await;
+    for login in ["ana", "bob"] {
+        office.permit(login, "desk", "rw").await;
+    }
+    let link = office.link(&format!("desk/{}/plans", office.ana.id), json!({})).await;
+    let choice = json!({"Heir": "bob", "KeepLinks": true});
+    office.administer("POST", "/a/skep/user/ana/hand-over", choice).await;
+    assert_eq!(office.stranger("GET", &link, "/dav/plan.txt").await.text(), "the plan");
     worker.stop().await;
     office.close().await;
 }
