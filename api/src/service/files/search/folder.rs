@@ -92,14 +92,11 @@ impl SearchedFolder {
         let paths = hits.iter().map(|hit| id_bytes(hit.key.entry.0));
         let paths = paths.map(|base| EntryPath::new(base, Vec::new())).collect();
         let question = query::What::LocateMany(LocateManyQuery {
-            without_names: false,
-            with_save_partners: false,
-            with_predecessors: false,
-            request_micros: None,
             paths,
             // The visitors of a link must not learn logins.
             with_author: !caller.identity().link,
             with_tags: terms.with_tags,
+            ..LocateManyQuery::default()
         });
         let context = caller.context().continued();
         let found = located(caller.service().query(&mut self.proof, question, &context).await?);
