@@ -5,9 +5,8 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use futures_util::{StreamExt, stream};
-use skep_placement::ids::RecordId;
+use skep_placement::ids::{NodeId, RecordId};
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -22,8 +21,6 @@ const TICK: Duration = Duration::from_millis(250);
 /// The age from which a running attempt is reported.
 const LONG_MICROS: u64 = 500_000;
 const PEER_WAIT: Duration = Duration::from_secs(2);
-/// Enough rounds are in flight that a silent peer delays none.
-const ROUNDS_MAX: usize = 128;
 const REPORTS_MAX: usize = 1_024;
 /// The length of the queue from which strangers' attempts are left out.
 const REPORTS_MAX_STRANGERS: usize = 32;
@@ -31,30 +28,31 @@ const REPORTS_MAX_STRANGERS: usize = 32;
 impl App {
     /// Sends this node's reports of failed uploads to its peers, until `stop` is cancelled.
     pub async fn report_failed_uploads(self, stop: CancellationToken) {
-        let app = &self;
-        let rounds = stream::unfold((), move |()| async move {
-            let uploads = app.failed_uploads();
-            sleep(PAUSE).await;
-            let _woken = timeout(TICK, uploads.has_reports.notified()).await;
-            let reports = uploads.table().take_reports(app.service().now_micros());
-            Some((reports, ()))
-        });
-        let sending = rounds.for_each_concurrent(ROUNDS_MAX, move |reports| send(app, reports));
-        stop.run_until_cancelled(sending).await;
+        // The pause and the wait bound the number of calls, and a silent peer delays no round.
+        let mut calls = JoinSet::new();
+        while let Some(reports) = stop.run_until_cancelled(next_reports(&self)).await {
+            while calls.try_join_next().is_some() {}
+            if reports.is_empty() {
+                continue;
+            }
+            for node in self.service().node().live_nodes().others {
+                calls.spawn(send(self.clone(), node, reports.clone()));
+            }
+        }
+        calls.shutdown().await;
     }
 }
 
-async fn send(app: &App, reports: Vec<UploadReport>) {
-    if reports.is_empty() {
-        return;
-    }
-    let port = app.service().node();
-    let mut calls = Vec::new();
-    for node in port.live_nodes().others {
-        let call = port.ask_peer(node, PeerRequest::FailedUploads(reports.clone()));
-        calls.push(timeout(PEER_WAIT, call));
-    }
-    join_all(calls).await;
+async fn next_reports(app: &App) -> Vec<UploadReport> {
+    let uploads = app.failed_uploads();
+    sleep(PAUSE).await;
+    let _woken = timeout(TICK, uploads.has_reports.notified()).await;
+    uploads.table().take_reports(app.service().now_micros())
+}
+
+async fn send(app: App, node: NodeId, reports: Vec<UploadReport>) {
+    let call = app.service().node().ask_peer(node, PeerRequest::FailedUploads(reports));
+    let _answer = timeout(PEER_WAIT, call).await;
 }
 
 impl FailedUploads {
