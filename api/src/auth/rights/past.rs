@@ -7,7 +7,7 @@
 use skep_metadata::level::Level;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{Command, Layer, Reach, command, tree_command};
+use skep_metadata::wire::meta::v1::{Command, Layer, Reach, command, key_command, tree_command};
 
 use super::{Action, Authorized, Subject};
 use crate::error_code::Failure;
@@ -46,7 +46,9 @@ pub(super) fn names_version(command: &Command) -> bool {
     let Some(command::What::Tree(tree)) = &command.what else { return false };
     match &tree.what {
         Some(tree_command::What::DescribeVersion(_) | tree_command::What::DeleteVersion(_)) => true,
-        Some(tree_command::What::TagVersion(tag)) => !tag.version.is_empty(),
+        Some(tree_command::What::Key(key)) => {
+            matches!(&key.what, Some(key_command::What::Tag(tag)) if !tag.version.is_empty())
+        }
         // A version of another file comes from an instant, and was judged at its place then.
         Some(tree_command::What::UseVersion(used)) => used.of_entry.is_empty(),
         _ => false,

@@ -178,8 +178,8 @@ pub(crate) fn check_move(
     }
     check_no_grant_enters_share(transaction, source)?;
     let Some(reach) = transaction.source_sight().reach else { return Ok(()) };
-    // Refuse to move an entry out of a share. In their own workspace, a member could read all its
-    // old versions, and delete them permanently.
+    // Refuse to move an entry out of a share. In their own workspace, a member could delete it
+    // permanently, with all its old versions.
     if EntryId::try_from(reach.share_root.as_ref()).is_ok_and(|root| !folder.is_within(root)) {
         return Err(forbidden("entries cannot be moved out of a share; copy them instead"));
     }
