@@ -24,7 +24,7 @@
   <bdi title={id}>{found.error ? t`an item that you can’t open` : (path ?? '…')}</bdi>
 {/if}
 {#each deleted.filter((it) => it !== path) as closed, place (closed)}
-  <span class:further={place > 0 || !isGone}>
+  <span class={{ further: place > 0 || !isGone }}>
     <bdi title={id}>{closed}</bdi>
     {t`(deleted; also applies to new items with this path)`}
   </span>

@@ -5,7 +5,7 @@
   import { route } from '../core/router.svelte';
   import { t } from '../language/language';
 
-  const marks = new Set<{ name: string }>();
+  let marks: { name: string }[] = [];
 
   export const askToDiscard = (names: string[]) =>
     confirm({
@@ -15,7 +15,7 @@
       danger: true,
     });
 
-  const askAboutAll = () => askToDiscard([...marks].map(({ name }) => name));
+  const askAboutAll = () => askToDiscard(marks.map(({ name }) => name));
 </script>
 
 <script lang="ts">
@@ -25,15 +25,15 @@
 
   $effect(() => {
     const mark = { name };
-    marks.add(mark);
+    marks.push(mark);
     route.askToLeave = askAboutAll;
     return () => {
-      marks.delete(mark);
-      if (!marks.size) route.askToLeave = undefined;
+      marks = marks.filter((other) => other !== mark);
+      if (!marks.length) route.askToLeave = undefined;
     };
   });
 </script>
 
-<svelte:window onbeforeunload={(event) => event.preventDefault()} />
+<svelte:window onbeforeunload={(event: Event) => event.preventDefault()} />
 
 <State tone="warn" text={t`Not saved yet`} />

@@ -1018,6 +1018,7 @@ export interface components {
         };
         skepCheckedImport: {
             Encoding: string;
+            Existing: components["schemas"]["skepImportedAccount"][];
             HeaderLine: number;
             MissingGroups: string[];
             Rows: components["schemas"]["skepCheckedImportRow"][];
@@ -1041,6 +1042,9 @@ export interface components {
             Value: string;
         };
         skepDuty: "help-desk" | "auditor";
+        skepExposure: {
+            IsPublic: boolean;
+        };
         skepFileSums: {
             Bytes: number;
             Files: number;
@@ -1065,6 +1069,13 @@ export interface components {
             Ended: components["schemas"]["skepReportedShare"][];
             Kept: components["schemas"]["skepReportedShare"][];
             SyncedBy?: string[];
+        };
+        skepImportedAccount: {
+            Email: string;
+            GetsAddress: boolean;
+            GroupPath: string;
+            Line: number;
+            Name: string;
         };
         skepLock: {
             Deep: boolean;

@@ -110,7 +110,7 @@
         a: () => selection.set(items),
         c: canTake && (() => putOnClipboard(chosen, 'copy')),
         x: canTake && writable && (() => putOnClipboard(chosen, 'move')),
-        v: writable && (() => paste(writable)),
+        v: writable && (() => paste({ path: writable, id: listing?.folder.id })),
       }[key];
     }
     if (key === 'i') return panel.toggle;

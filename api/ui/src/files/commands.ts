@@ -299,7 +299,7 @@ export function putOnClipboard(items: Item[], verb: 'copy' | 'move') {
   toast(t`Open a folder and press Ctrl+V to paste ${describe(items)} there`);
 }
 
-export async function paste(folder: string) {
+export async function paste(folder: transfer.Target) {
   if (!clipboard) return;
   const { items, verb } = clipboard;
   const isDone = await transfer[verb](items, folder);

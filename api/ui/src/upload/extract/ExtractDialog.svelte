@@ -73,7 +73,7 @@
   <ItemChooser
     workspaces={session.workspaces.filter((it) => it.canEdit)}
     bind:folder={parent}
-    onlisted={(opened) => (listing = opened)}
+    onlisted={(opened: Listing) => (listing = opened)}
   />
 {/snippet}
 
