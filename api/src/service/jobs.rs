@@ -137,8 +137,9 @@ impl Service {
         if !node_ids.is_empty() && node_ids.len() != sources.places().len() {
             return Err(Failure::new(ErrorCode::BadRequest, "nodeIds: send one for each node"));
         }
-        let mut ids = node_ids.iter().chain([&target_folder]);
-        ids.try_for_each(|id| crate::service::files::tree::same_entry(id).map(drop))?;
+        for id in node_ids.iter().chain([&target_folder]) {
+            crate::service::files::tree::same_entry(id)?;
+        }
         let parameters = TransferParameters {
             target_parent,
             target_folder,
