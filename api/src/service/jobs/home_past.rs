@@ -34,7 +34,7 @@ impl HomeCopy {
         path: UserPath,
     ) -> Result<Authorized<ReadContent, Place>, Failure> {
         let place = Place::of_user(view, RecordId(self.from), path)?;
-        let part = self.part.map_or(place.datasource(), DatasourceId);
+        let part = self.part.map_or_else(|| place.datasource(), DatasourceId);
         Authorized::for_hand_over(view, place.in_former_part(part))
     }
 
