@@ -27,7 +27,7 @@ impl Office {
         self.administer("PUT", "/a/workspace/homes", top).await;
     }
 
-    async fn move_as(&self, who: &Person, from: &str, to: &str) {
+    async fn move_entry(&self, who: &Person, from: &str, to: &str) {
         let bearer = format!("Bearer {}", who.token);
         let target = format!("/dav/{to}");
         let headers = [("authorization", bearer.as_str()), ("destination", target.as_str())];
@@ -176,11 +176,11 @@ async fn the_time_outside_a_granted_folder_stays_hidden() {
     });
     office.administer("PUT", "/a/acl", row).await;
     let inside = format!("{granted}/plans");
-    office.move_as(&admin, &outside, &inside).await;
+    office.move_entry(&admin, &outside, &inside).await;
     let cell = node.create_cell(&ana.token, "Plans", &[&inside], &[(&bob.id, "r")]).await;
-    office.move_as(&admin, &inside, &outside).await;
+    office.move_entry(&admin, &inside, &outside).await;
     office.save(PLAN, "redacted").await;
-    office.move_as(&admin, &outside, &inside).await;
+    office.move_entry(&admin, &outside, &inside).await;
     assert_eq!(office.versions_for_bob(&cell, "plan.txt").await, 1);
     node.skip_seconds(3_601).await;
     office.spread_home("ana").await;
@@ -271,9 +271,9 @@ async fn a_share_that_knows_only_a_former_home_stays_ended_until_it_is_resumed()
     assert_eq!(office.send(bob, "MKCOL", "/dav/personal-files/own").await.status, 201);
     let cell = office.cell(&[(&bob.id, "r")]).await;
     let [home, away] = [ana, bob].map(|who| format!("homes/{}/plans", who.id));
-    office.move_as(&admin, &home, &away).await;
+    office.move_entry(&admin, &home, &away).await;
     office.spread_home("ana").await;
-    office.move_as(&admin, &away, &home).await;
+    office.move_entry(&admin, &away, &home).await;
     office.spread_home("ana").await;
     assert_eq!(office.on_plan(bob, "GET", &cell).await, 404);
 
