@@ -149,7 +149,7 @@ impl UploadAttempt {
             let why = format!(
                 "an upload of this file has just failed ({}), and cec then sends only the rest; \
                  send the whole file again, or wait a minute to send a shorter one",
-                record.cause.unwrap_or(ErrorCode::BodyIncomplete.title())
+                record.cause.unwrap_or_else(|| ErrorCode::BodyIncomplete.title())
             );
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
@@ -169,7 +169,7 @@ impl UploadAttempt {
         } else if let Some(record) = table.records.get_mut(&self.id)
             && let Some(Refused(failure)) = response.extensions().get()
         {
-            record.cause.get_or_insert(failure.code.title());
+            record.cause.get_or_insert_with(|| failure.code.title());
         }
     }
 }
