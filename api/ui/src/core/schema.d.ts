@@ -14,10 +14,6 @@ export interface components {
             updated: string;
             url?: string;
         };
-        DeletedPath: {
-            NodeID: string;
-            Path: string;
-        };
         activityObject: {
             items: components["schemas"]["ActivityItem"][];
             totalItems: number;
@@ -314,6 +310,10 @@ export interface components {
             stored_bytes: number;
             unlinked_bytes: number;
             versions: number;
+        };
+        DeletedPath: {
+            NodeID: string;
+            Path: string;
         };
         DeviceStatus: {
             allocated_bytes: number;
