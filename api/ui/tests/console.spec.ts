@@ -88,7 +88,7 @@ test('the audit log follows a file through a cell and a link, with names @long',
 
   await page.getByRole('button', { name: 'Remove Item' }).click();
   await filter('Person', displayName);
-  await expect(line(`${ben.name} added to Surveyors`)).toBeVisible();
+  await expect(line('Change team members')).toContainText(`${ben.login} · Teams: Surveyors`);
   await expect(line(`Files of ${displayName}/Notes`)).toBeVisible();
   await line('Save team or role').first().click();
   await expect(page.getByRole('complementary')).toContainText(`${ben.login} can edit it`);
@@ -102,11 +102,11 @@ test('the audit log shows a changed value before and after @long', async ({ page
     await admin.call('PUT', `/a/user/${ana.login}`, { Attributes: { email } });
   await signIn(page, admin, '/admin/audit');
   const line = page.locator('tbody tr').filter({ hasText: ana.login }).first();
-  await expect(line).toContainText(/email/i);
+  await expect(line).toContainText(`Email: ${was} → ${is}`);
   await inspect(page, 'audit-list');
   await line.click();
   const changes = page.getByRole('list', { name: 'Changes' });
-  await expect(changes.getByRole('definition')).toHaveText([was, is]);
+  await expect(changes.getByRole('definition')).toHaveText(`${is} Before: ${was}`);
   await inspect(page, 'audit-changes');
 });
 

@@ -8,11 +8,12 @@
   const UNIT_NAMES = { MB: 'MB', GB: 'GB', days: t`days`, hours: t`hours` };
   interface Props {
     label: string;
+    hint?: string;
     unit: keyof typeof UNITS;
     value: number;
     placeholder?: string;
   }
-  let { label, unit, value = $bindable(), placeholder = t`No limit` }: Props = $props();
+  let { label, hint, unit, value = $bindable(), placeholder = t`No limit` }: Props = $props();
 
   const rounded = (amount: number) =>
     Number(amount < 10 ? amount.toPrecision(3) : amount.toFixed(1));
@@ -29,6 +30,7 @@
   type="number"
   min="0"
   step="any"
+  {hint}
   {placeholder}
   bind:value={() => shown, set}
 />

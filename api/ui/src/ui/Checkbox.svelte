@@ -12,6 +12,12 @@
   <input class="tick" type="checkbox" {disabled} bind:checked />
   <span>
     {label}
-    {#if hint}<span class="faint small">{hint}</span>{/if}
+    {#if hint}<span class={['faint small', { sentence: hint.endsWith('.') }]}>{hint}</span>{/if}
   </span>
 </label>
+
+<style>
+  .sentence {
+    display: block;
+  }
+</style>

@@ -105,7 +105,9 @@
 <p class="soft" role="status">
   {#if preview.loading}{t`Looking through the changes…`}
   {:else if !preview.error && preview.value && !hasChanges(preview.value)}
-    {t`There is nothing to undo. Try an earlier time.`}
+    {preview.value.ConflictCount
+      ? t`Nothing can be undone, for the reasons below.`
+      : t`There is nothing to undo. Try an earlier time.`}
   {:else}{t`Nothing has been changed yet.`}{/if}
 </p>
 {#if preview.error}<Problem error={preview.error} retry={preview.refresh} />

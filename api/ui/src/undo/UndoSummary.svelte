@@ -49,7 +49,9 @@
         <a class="grow anywhere" href={itemUrl(Path)}>
           <bdi>{labelOf(Path)}</bdi>
           <span class="detail">
-            {locationOf(Path)} · {REASONS[Reason] ?? refusalText('', Message)}
+            {[locationOf(Path), REASONS[Reason] ?? refusalText('', Message)]
+              .filter(Boolean)
+              .join(' · ')}
           </span>
         </a>
       </li>

@@ -16,7 +16,7 @@
   import { anyOf, filterOf, type Filters } from './filters';
   import Histogram from './Histogram.svelte';
   import { AuditSearch, FIELDS, PROTOCOLS, type AuditEvent } from './search.svelte';
-  import { actionOf, changedFieldsOf, itemOf, personOf } from './wording';
+  import { actionOf, changesOf, itemOf, personOf } from './wording';
 
   const DAY_SECONDS = 86_400;
   const user = route.query.get('user');
@@ -156,7 +156,7 @@
                   {actionOf(event)}{/if}
               </td>
               <td title={itemOf(event)}>
-                <bdi>{itemOf(event)}</bdi> <span class="soft">{changedFieldsOf(event)}</span>
+                <bdi>{itemOf(event)}</bdi> <bdi class="soft">{changesOf(event)}</bdi>
               </td><td class="log-address soft">
                 {event.RemoteAddress}
               </td>

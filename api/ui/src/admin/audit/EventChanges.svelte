@@ -11,13 +11,13 @@
   {#each changes as { Object, Item, Field, Before, After }, index (index)}
     <li>
       {#if Object && Object !== changes[index - 1]?.Object}<h3><bdi>{Object}</bdi></h3>{/if}
-      <b class="strong">{fieldOf(Field)}</b>
-      {#if Item}<bdi class="soft">{Item}</bdi>{/if}
       <dl class="facts">
-        {#if Before}<dt>{t`Before`}</dt>
-          <dd><bdi>{valueOf(Before)}</bdi></dd>{/if}
-        <dt>{t`After`}</dt>
-        <dd><bdi>{valueOf(After)}</bdi></dd>
+        <dt>{fieldOf(Field)}</dt>
+        <dd>
+          <bdi class="strong">{valueOf(After)}</bdi>
+          {#if Before}<span class="detail">{t`Before`}: <bdi>{valueOf(Before)}</bdi></span>{/if}
+          {#if Item}<span class="detail">{t`Item`}: <bdi>{Item}</bdi></span>{/if}
+        </dd>
       </dl>
     </li>
   {/each}

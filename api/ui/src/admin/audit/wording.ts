@@ -47,9 +47,13 @@ export const valueOf = (value: string) =>
     formatMoment(Date.parse(time) / 1000),
   );
 
-/** Names the fields that an event has changed. */
-export const changedFieldsOf = ({ Changes }: AuditEvent) =>
-  [...new Set(Changes?.map(({ Field }) => fieldOf(Field)))].join(', ');
+/** Sums up an event's changes in one line. It names each record that the event's item does not. */
+export const changesOf = ({ Changes = [], NodePath }: AuditEvent) =>
+  Changes.map(({ Object, Field, Before, After }, index) => {
+    const isNamed = NodePath.includes(Object) || Object === Changes[index - 1]?.Object;
+    const was = Before && `${valueOf(Before)} → `;
+    return `${isNamed ? '' : `${Object} · `}${fieldOf(Field)}: ${was}${valueOf(After)}`;
+  }).join('; ');
 
 export function personOf({ UserName, UserUuid, names }: AuditEvent) {
   const isLink = isVisitor(UserName) && (!UserUuid || UserUuid === UserName);

@@ -128,7 +128,8 @@
         </button>
       </div>
       <AmountField
-        label={t`Scan larger files in pieces of`}
+        label={t`Largest piece to scan`}
+        hint={t`Larger files are scanned in several pieces.`}
         unit="MB"
         placeholder=""
         bind:value={settings.MaxBytes}

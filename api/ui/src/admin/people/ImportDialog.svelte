@@ -62,7 +62,7 @@
   const mail = liveResource(isMailOn);
   const newcomers = $derived(
     rows
-      .filter(({ CreateOnly, Password }) => CreateOnly && !Password)
+      .filter(({ CreateOnly, Password, Problem }) => CreateOnly && !Password && !Problem)
       .map(({ Login, Attributes }) => ({
         login: Login.toLowerCase(),
         name: Attributes.displayName || Login,

@@ -47,8 +47,7 @@
     <td>{row.Line}</td>
     {#each valuesOf(row) as { is, was }, column (column)}
       <td>
-        {is}
-        {#if was !== undefined}<span class="detail replaced">
+        {is}{#if was !== undefined}<span class="detail replaced">
             {was ? t`Replaces ${was}` : t`Had none`}
           </span>{/if}
       </td>
