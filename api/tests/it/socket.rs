@@ -41,6 +41,11 @@ impl Server {
         client_async(format!("ws://here{path}"), stream).await.expect("it speaks WebSocket").0
     }
 
+    /// Stops listening. Unlike [`Self::stop`], this lets the node accept sockets again later.
+    pub(crate) fn close_listener(self) {
+        self.task.abort();
+    }
+
     pub(crate) async fn stop(self) {
         let started = Instant::now();
         self.stop.cancel();

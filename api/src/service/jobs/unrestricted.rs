@@ -101,4 +101,10 @@ fn drop_namesakes(past: &mut Attachments) {
         let folders = place.ancestors.as_chunks::<16>().0.iter().copied();
         place.ancestors = folders.filter(|id| !is_namesake(id)).flatten().collect();
     }
+    // A stay needs all its folders. A late arrival hides it from shares, and from nobody else.
+    for stay in past.stays.iter_mut().filter(|stay| stay.datasource == 0) {
+        if stay.folders.iter().filter_map(|id| id.first_chunk()).any(is_namesake) {
+            stay.arrived_at = stay.left_at;
+        }
+    }
 }

@@ -56,6 +56,6 @@ async fn exchange(client: &Client<'_>, requests: &[Value]) -> Vec<Value> {
         replies.push(reply);
     }
     drop(socket);
-    server.stop().await;
+    server.close_listener();
     replies
 }

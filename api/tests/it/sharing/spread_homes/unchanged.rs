@@ -65,8 +65,9 @@ impl Office {
         assert_ne!(node.home_group(&ana.id), old_part);
     }
 
-    /// Gives Bob a new session, after the clock has skipped the end of his last one.
+    /// Renews the sessions of Bob and the administrator, after the clock has skipped their end.
     async fn signed_in_again(mut self) -> Self {
+        self.node.admin_session.take();
         self.bob.token = self.node.session_of("bob").await;
         self
     }
@@ -183,8 +184,8 @@ async fn the_time_outside_a_granted_folder_stays_hidden() {
     office.move_entry(&admin, &outside, &inside).await;
     assert_eq!(office.versions_for_bob(&cell, "plan.txt").await, 1);
     node.skip_seconds(3_601).await;
-    office.spread_home("ana").await;
     let office = office.signed_in_again().await;
+    office.spread_home("ana").await;
     assert_eq!(office.versions_for_bob(&cell, "plan.txt").await, 1);
     worker.stop().await;
     office.close().await;
@@ -206,8 +207,8 @@ async fn a_namesake_of_the_shared_folder_stays_outside() {
     office.relocate("personal-files/aside/plan.txt", &format!("{PLANS}/new.txt")).await;
     assert_eq!(office.versions_for_bob(&cell, "new.txt").await, 1);
     office.node.skip_seconds(3_601).await;
-    office.spread_home("ana").await;
     let office = office.signed_in_again().await;
+    office.spread_home("ana").await;
     assert_eq!(office.versions_for_bob(&cell, "new.txt").await, 1);
     worker.stop().await;
     office.close().await;

@@ -167,6 +167,7 @@ impl MovedPast<'_> {
             if let Some(depth) = depth_in(stay, self.entry, &root.entry)
                 && (root.home.is_empty() || stay.names.get(depth) == Some(&root.home))
                 && let Some(reach) = &root.reach
+                && !self.was_in_namesake(root, stay, depth)?
                 && self.rights_in(reach, stay, record)? & needs == needs
             {
                 // An earlier move without a stay may have brought the entry into a share.
@@ -175,6 +176,21 @@ impl MovedPast<'_> {
             }
         }
         Ok(since)
+    }
+
+    /// Returns true if the folder at `depth` only has the lineage of a root, which existed too.
+    fn was_in_namesake(
+        &self,
+        root: &PastRoot,
+        stay: &Stay,
+        depth: usize,
+    ) -> Result<bool, StateError> {
+        if stay.datasource != 0 || stay.folders.get(depth).is_none_or(|it| *it == root.entry) {
+            return Ok(false);
+        }
+        let entry = EntryId::try_from(root.entry.as_ref()).unwrap_or_default();
+        let record = read::get(self.sight.state, &ByIdKey { entry })?;
+        Ok(record.is_some_and(|it| it.created_at <= stay.left_at))
     }
 
     /// Returns a place within a share as if its root had never moved. The moves of that root
