@@ -33,9 +33,9 @@ const TEST_TIME_MAX: Duration = Duration::from_secs(180);
 /// Options of `cargo xtask mutants`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct MutantsOptions {
-    /// Try only the bugs whose name contains this, and leave the table of results as it is
+    /// Try only the bugs whose name contains one of these, and leave the table of results as it is
     #[arg(value_name = "FILTER")]
-    filter: Option<String>,
+    filters: Vec<String>,
 }
 
 /// The way in which one run of a test ended.
@@ -51,11 +51,13 @@ enum TestEnd {
 pub(crate) fn run(options: &MutantsOptions) -> Result<ExitCode, Fault> {
     let root = target::workspace_root();
     let bugs = bug::load(&root)?;
-    let filter = options.filter.as_deref().unwrap_or_default();
-    let chosen: Vec<&Bug> = bugs.iter().filter(|bug| bug.name.contains(filter)).collect();
-    if chosen.is_empty() {
+    let filters = &options.filters;
+    if let Some(filter) = filters.iter().find(|it| !bugs.iter().any(|bug| bug.name.contains(*it))) {
         return Err(Fault::new(format!("no bug has {filter:?} in its name")));
     }
+    let is_chosen =
+        |bug: &&Bug| filters.is_empty() || filters.iter().any(|it| bug.name.contains(it));
+    let chosen: Vec<&Bug> = bugs.iter().filter(is_chosen).collect();
     output::heading(&format!("Building the tests with {} bugs", bugs.len()));
     packages::ensure(&packages::TO_BUILD)?;
     rocksdb::ensure(Profile::Dev)?;
@@ -85,7 +87,7 @@ pub(crate) fn run(options: &MutantsOptions) -> Result<ExitCode, Fault> {
         }
         results.push((bug, end));
     }
-    if options.filter.is_none() {
+    if filters.is_empty() {
         let path = root.join(RESULTS);
         write_table(&path, &results).map_err(|cause| Fault::at("update", &path, cause))?;
     }

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use tokio::io::AsyncWriteExt;
-use tokio::net::TcpListener;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use super::clamd::{Clamd, MARKER};
 use crate::harness::{FakePort, Node};
+use crate::sign_in::smtp::report_skipped;
 
 /// Starts a server that gives every client this answer, and then keeps the connection open.
 async fn answering(servers: &mut JoinSet<()>, answer: Vec<u8>) -> String {
@@ -67,6 +69,53 @@ async fn a_faulty_scanner_passes_nothing_and_stops_nothing_else() {
     node.eventually("the end of the warning", async || warnings().is_empty()).await;
     assert!(node.read("common-files/new").await.is_ok());
     worker.stop().await;
+    node.stop().await;
+}
+
+/// Answers a question at once, and calls a content clean once it gets a permit.
+async fn answer_slowly(socket: TcpStream, permits: Arc<Semaphore>) -> std::io::Result<()> {
+    let mut socket = BufReader::new(socket);
+    let mut command = Vec::new();
+    socket.read_until(0, &mut command).await?;
+    if command != b"zINSTREAM\0" {
+        return socket.write_all(b"PONG\0").await;
+    }
+    while let length @ 1.. = socket.read_u32().await? {
+        socket.read_exact(&mut vec![0; length as usize]).await?;
+    }
+    permits.acquire().await.expect("it is open").forget();
+    socket.write_all(b"stream: OK\0").await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_scan_of_a_large_file_goes_on_after_its_reader_is_put_off() {
+    const PIECE: usize = 2 << 20;
+    if std::env::var_os("SKEP_LONG").is_none() {
+        return report_skipped("the scan of a large file is slow: `cargo xtask test --long`");
+    }
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address = listener.local_addr().expect("an address").to_string();
+    // The first permit is for the test of the settings.
+    let permits = Arc::new(Semaphore::new(1));
+    let shared = Arc::clone(&permits);
+    let mut server = JoinSet::new();
+    server.spawn(async move {
+        let mut clients = JoinSet::new();
+        for _client in 0..500 {
+            let (socket, _) = listener.accept().await.expect("a client");
+            clients.spawn(answer_slowly(socket, Arc::clone(&shared)));
+        }
+    });
+    let node = Node::start().await;
+    node.set_scanner(json!({"Enabled": true, "Address": address, "MaxBytes": PIECE})).await;
+    node.write("common-files/large", &"x".repeat(PIECE + 1)).await;
+
+    let refusal = node.dav("GET", "/dav/common-files/large", &[], "").await;
+    assert_eq!((refusal.status.as_u16(), refusal.header("retry-after")), (503, "10"));
+    assert!(refusal.text().contains("still being scanned"), "{}", refusal.text());
+    permits.add_permits(2);
+    node.eventually("both pieces", async || permits.available_permits() == 0).await;
+    assert!(node.read("common-files/large").await.is_ok(), "no further scan is needed");
     node.stop().await;
 }
 
