@@ -239,6 +239,14 @@ impl MovedPast<'_> {
     }
 }
 
+/// Returns true for the reach of an unrestricted caller, who has one only for former places.
+pub(super) fn judges_only_the_past(reach: &Reach) -> bool {
+    reach.past.is_some()
+        && reach.share_root.is_empty()
+        && reach.entry_rules.is_empty()
+        && matches!(&reach.layers[..], [layer] if layer.within.is_empty() && layer.at.is_empty())
+}
+
 /// Returns the position of a root in a place of `entry`, which may itself be that root.
 fn depth_in(place: &Stay, entry: EntryId, root: &[u8]) -> Option<usize> {
     place

@@ -8,6 +8,7 @@
 use skep_placement::ids::EntryId;
 
 use super::past_base::left_by;
+use super::past_readers::judges_only_the_past;
 use super::{BIN, CLOSED, PRESENT_ONLY, Trail, charged_rights_at, former_places, judge};
 use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::files::path::{self, Located, Lookup, PathStart};
@@ -148,7 +149,7 @@ impl<'a> Sight<'a> {
     /// deleted. If a job has taken it out of the tree, there is no record of who could see it, so
     /// it is hidden.
     pub(crate) fn last_trail(&self, entry: EntryId) -> Result<Trail, StateError> {
-        if self.reach.is_none() {
+        if self.reach.is_none_or(judges_only_the_past) {
             return Ok(Trail::UNRESTRICTED);
         }
         if !self.has_entry_rule_on(bits::ALL) {
