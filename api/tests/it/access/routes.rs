@@ -94,6 +94,8 @@ impl Scene {
         let callers =
             [anonymous, expired, revoked, locked, guest, bob.clone(), ana.clone(), admin.clone()];
         let colleague = node.person("cy").await;
+        // A sign-out revokes tokens, so its row needs somebody who makes no call.
+        node.person("dan").await;
         let on_duty = [
             node.person_on_duty("desk", "help-desk").await.0,
             node.person_on_duty("auditor", "auditor").await.0,

@@ -227,7 +227,7 @@ async fn bad_hooks_are_refused_with_the_reason() {
         ("Folder", json!("nowhere"), "cannot read"),
         ("Folder", json!(format!("common-files@{}", now())), "time"),
         ("Kinds", json!(["read"]), "unknown variant"),
-        ("Kind", json!(["create"]), "unknown field"),
+        ("Kind", json!(["create"]), "did you mean Kinds?"),
     ] {
         let mut new = good.clone();
         new[field] = value;

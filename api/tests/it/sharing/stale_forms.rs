@@ -18,7 +18,7 @@ async fn a_stale_workspace_or_role_is_refused() {
     ] {
         let read = office.administer("PUT", path, open).await;
         office.administer("PUT", path, changed(&read, &closed)).await;
-        let with_roots = changed(&read, &json!({"ReplaceRoots": true}));
+        let with_roots = changed(&read, &json!({"ReplaceRoots": path != role}));
         for stale in [read, with_roots] {
             assert_eq!(office.node.status_as(&admin, "PUT", path, stale).await, 412, "{path}");
         }

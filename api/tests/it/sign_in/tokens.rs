@@ -20,7 +20,8 @@ async fn create_files(node: &Node) -> String {
 async fn expect(node: &Node, token: &Value, calls: &[(&str, &str, u16)]) {
     for (method, path, status) in calls {
         let path = path.replace('~', "/dav/personal-files");
-        let body = json!({"Path": "personal-files/in/a"});
+        let is_personal = path.ends_with("/token/personal");
+        let body = if is_personal { json!({}) } else { json!({"Path": "personal-files/in/a"}) };
         let answer = node.rest(&text_of(&token["AccessToken"]), method, &path, &body).await;
         assert_eq!(answer.status, *status, "{method} {path}: {}", answer.text());
     }

@@ -144,6 +144,6 @@ async fn the_audit_log_has_a_buckets_rules_before_and_after() {
                    after: rule old = enabled, expires after 1 days";
     assert_eq!(lines[0]["Detail"], shorter);
     assert_eq!(lines[2]["Detail"], "before: versioning = no; after: versioning = yes");
-    assert!(text_of(&lines[2]["NodePath"]).ends_with("pics"), "{lines}");
+    assert!(text_of(&lines[2]["NodePath"]).starts_with("versioning of pics"), "{lines}");
     office.node.stop().await;
 }
