@@ -42,6 +42,19 @@ impl Office {
         let body = json!({"NodePaths": [path], "Versions": true});
         column(&self.node.call_as(&self.bob, "POST", "/a/tree/stats", body).await["Nodes"], "/Etag")
     }
+
+    /// Shares a folder with a guest, who reads nothing else. Returns the guest and the cell's slug.
+    async fn share_with_guest(&self, folder: &str) -> (Person, String) {
+        let guest = self.node.external(&self.ana, "guest").await;
+        let members = [(guest.id.as_str(), "r")];
+        let cell = self.node.create_cell(&self.ana.token, "Guest", &[folder], &members).await;
+        (guest, cell.slug)
+    }
+
+    async fn count_versions(&self, who: &Person, path: &str) -> usize {
+        let body = json!({"NodePaths": [path], "Versions": true});
+        column(&self.node.call_as(who, "POST", "/a/tree/stats", body).await["Nodes"], "/Etag").len()
+    }
 }
 
 fn matching(key: &str, pattern: &str) -> Value {
@@ -236,6 +249,7 @@ async fn a_move_into_an_older_cell_uncovers_nothing() {
     let paths = ["common-files/p/in/x.txt", "common-files/p/offer.txt", "common-files/p/sub/a.txt"];
     let office = Office::with(&paths).await;
     let old = office.share(&["common-files/p/in"], "rw").await;
+    let (guest, of_guest) = office.share_with_guest("common-files/p/in").await;
     let sub = office.share(&["common-files/p/sub"], "r").await;
     office.play(&office.ana, &format!("PUT ~/p/offer.txt clean 204\nDELETE {sub}/a.txt 204")).await;
     let new = office.share(&["common-files/p"], "rw").await;
@@ -246,7 +260,8 @@ async fn a_move_into_an_older_cell_uncovers_nothing() {
         GET {old}/sub/recycle_bin/a.txt 404"
     );
     office.play(&office.bob, &script).await;
-    assert_eq!(office.versions(&format!("{old}/offer.txt")).await.len(), 2);
+    assert_eq!(office.count_versions(&guest, &format!("{of_guest}/offer.txt")).await, 2);
+    assert_eq!(office.versions(&format!("{old}/offer.txt")).await.len(), 3, "Bob reads `p`");
     office.node.stop().await;
 }
 
@@ -426,7 +441,8 @@ async fn a_restore_out_of_a_denied_folder_asks_and_uncovers_no_newer_file() {
         .play(ana, "MOVE ~/d ~/hr/d 201\nPUT ~/hr/d/g.txt pay 204\nPUT ~/hr/d/n.txt pay 201")
         .await;
     office.restore_with_consent("common-files", &then).await;
-    assert_eq!(office.versions("common-files/d/g.txt").await.len(), 3);
+    assert_eq!(office.count_versions(ana, "common-files/d/g.txt").await, 3);
+    assert_eq!(office.count_versions(bob, "common-files/d/g.txt").await, 1);
     assert_eq!(office.id("common-files/d/same.txt").await, same);
     assert!(office.names(bob, "common-files/recycle_bin").await.is_empty());
     office.play(ana, "GET ~/recycle_bin/n.txt 200").await;
@@ -548,9 +564,8 @@ async fn a_restore_asks_before_it_takes_later_versions_into_a_granted_folder() {
         DELETE ~/open/e 204";
     office.play(ana, script).await;
     office.restore_with_consent("common-files", &then).await;
-    let body = json!({"NodePaths": ["common-files/open/d/g.txt"], "Versions": true});
-    let seen = office.node.call_as(&guest, "POST", "/a/tree/stats", body).await;
-    assert_eq!(column(&seen["Nodes"], "/Etag").len(), 3, "{seen}");
+    assert_eq!(office.count_versions(ana, "common-files/open/d/g.txt").await, 3);
+    assert_eq!(office.count_versions(&guest, "common-files/open/d/g.txt").await, 1);
 
     assert_eq!(office.id("common-files/open/e").await, kept);
     office.node.stop().await;
@@ -561,11 +576,12 @@ async fn a_cell_hides_the_versions_that_a_restored_file_got_elsewhere() {
     let office = Office::with(&["common-files/open/d/a", "common-files/open/d/g.txt"]).await;
     let (_jobs, Office { ana, .. }) = (office.node.start_worker(), &office);
 
-    let (cell, then) = (office.share(&["common-files/open"], "r").await, now());
+    let (guest, cell) = office.share_with_guest("common-files/open").await;
+    let then = now();
     office.play(ana, "MOVE ~/open/d ~/d 201\nPUT ~/d/g.txt pay 204").await;
     office.destroy("common-files/d/a").await;
     office.restore_with_consent("common-files", &then).await;
-    assert_eq!(office.versions(&format!("{cell}/d/g.txt")).await.len(), 1);
+    assert_eq!(office.count_versions(&guest, &format!("{cell}/d/g.txt")).await, 1);
 
     office.node.stop().await;
 }

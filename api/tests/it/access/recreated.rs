@@ -139,7 +139,7 @@ async fn a_deleted_folder_needs_consent_if_its_bin_has_moved_into_an_older_share
     );
     office.play(ana, &script).await;
     office.restore_with_consent(&inner, &then).await;
-    assert_eq!(office.versions(&format!("{outer}/c/d/a.txt")).await.len(), 2);
+    assert_eq!(office.versions(&format!("{outer}/c/d/a.txt")).await.len(), 1);
     office.node.stop().await;
 }
 

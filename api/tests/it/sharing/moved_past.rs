@@ -159,6 +159,37 @@ async fn a_member_keeps_what_the_cell_showed_and_gains_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_save_leaves_its_drafts_with_the_readers_of_their_folder() {
+    let office = Office::open().await;
+    let worker = office.node.start_worker();
+    let Office { ana, bob, .. } = &office;
+    let draft = "personal-files/draft";
+    let backup = format!("{PLAN}.bak");
+    office.cell(&[(&bob.id, "rw")]).await;
+    office.save(draft, "private").await;
+    office.save(draft, "final").await;
+    office.relocate(PLAN, &backup).await;
+    office.relocate(draft, PLAN).await;
+    assert_eq!(office.send(ana, "DELETE", &format!("/dav/{backup}")).await.status, 204);
+    office.relocate(PLAN, OPEN).await;
+    assert_eq!(texts(&office, ana, OPEN).await, ["final", "private", "the plan"]);
+    assert_eq!(texts(&office, bob, OPEN).await, ["final", "the plan"]);
+    let draft = format!("{CLOSED}/draft");
+    let backup = format!("{OPEN}.bak");
+    office.node.mkdir(CLOSED).await;
+    office.deny(bob, CLOSED).await;
+    office.save(&draft, "closed").await;
+    office.save(&draft, "next").await;
+    office.relocate(OPEN, &backup).await;
+    office.relocate(&draft, OPEN).await;
+    assert_eq!(office.send(ana, "DELETE", &format!("/dav/{backup}")).await.status, 204);
+    assert_eq!(texts(&office, ana, OPEN).await.len(), 5);
+    assert_eq!(texts(&office, bob, OPEN).await, ["next", "final", "the plan"]);
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restores_and_undo_work_on_a_moved_file_without_its_hidden_versions() {
     let (office, file) = redacted_in(CLOSED).await;
     let worker = office.node.start_worker();

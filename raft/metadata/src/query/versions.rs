@@ -38,6 +38,10 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
     for version in rows {
         let version = version?;
         match &moved {
+            _ if version.ended_in.is_some() && !sight.shows_version(located.entry, &version)? => {
+                continue;
+            }
+            _ if version.ended_in.is_some() => {}
             // An older one may have ended in another place.
             Some(past) if !past.shows_version(&version)? => continue,
             None if sight.hides_draft(&version) => continue,

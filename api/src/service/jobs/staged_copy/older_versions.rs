@@ -66,9 +66,14 @@ impl StagedCopy<'_> {
             ..ContentQuery::default()
         });
         // The version may just have been pruned or deleted.
-        let Some(answer::What::Content(opened)) = self.source_side().ask(question).await? else {
+        let Some(answer::What::Content(mut opened)) = self.source_side().ask(question).await?
+        else {
             return Ok(());
         };
+        let place = opened.version.as_mut().and_then(|it| it.ended_in.as_mut());
+        if let Some(place) = place.filter(|place| place.datasource == 0) {
+            place.datasource = self.source_side().datasource.0;
+        }
         self.running.work().add(version.size);
         self.copy_version(names, file, opened, Some(carried.clone())).await
     }

@@ -81,9 +81,10 @@ async fn old_versions_keep_their_rights_and_count_towards_the_quota() {
         .await;
     office.expect_s3(bob, "GET pics/secret 404").await;
     let marker = version(&office, "DELETE", "pics/d/g", "").await;
-    office
-        .expect_s3(ana, &format!("DELETE pics/d/ 204\nPUT pics/d/h 200\nDELETE {marker} 403"))
-        .await;
+    office.expect_s3(ana, "DELETE pics/d/ 204").await;
+    // A folder that Bob creates does not inherit the denial.
+    office.expect_s3(bob, "PUT pics/d/h 200").await;
+    office.expect_s3(ana, &format!("DELETE {marker} 403")).await;
 
     let mut attributes: Value = serde_json::from_str(&text_of(&workspace["Attributes"])).unwrap();
     attributes["QUOTA"] = json!("12");

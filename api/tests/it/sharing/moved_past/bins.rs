@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{CLOSED, move_as, send};
-use crate::sharing::{Office, PLANS};
+use crate::sharing::Office;
 
 const MOVED: &str = "common-files/moved";
 const BIN: &str = "common-files/moved/recycle_bin";
@@ -38,36 +38,34 @@ async fn expect_hidden(office: &Office, folder: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_moved_folder_shows_its_bin_only_to_those_who_could_read_it() {
-    for folder in [PLANS, CLOSED] {
-        let office = Office::open().await;
-        let worker = office.node.start_worker();
-        let Office { node, ana, bob } = &office;
-        let carl = node.person("carl").await;
-        for name in ["secret.txt", "later.txt"] {
-            office.write(&format!("{folder}/in/{name}"), name).await;
-        }
-        office.deny(bob, folder).await;
-        let shared = format!("{folder}/in");
-        let cell = node.create_cell(&ana.token, "In", &[&shared], &[(&carl.id, "rw")]).await;
-        let delete = async |name: &str| {
-            let url = format!("/dav/{}/{name}", cell.slug);
-            assert_eq!(office.send(&carl, "DELETE", &url).await.status, 204);
-        };
-        delete("secret.txt").await;
-        office.relocate(&shared, MOVED).await;
-        delete("later.txt").await;
-        expect_hidden(&office, MOVED).await;
-        let in_cell = format!("{}/recycle_bin", cell.slug);
-        for (who, bin) in [(ana, BIN), (&carl, BIN), (&carl, in_cell.as_str())] {
-            let names = node.names(&who.token, bin).await;
-            assert_eq!(names, ["later.txt", "secret.txt"], "{} in {bin}", who.login);
-        }
-        let uuid = office.uuid(&format!("{BIN}/secret.txt")).await;
-        let by_id = format!("/a/skep/path/{uuid}");
-        assert_eq!(node.status_as(bob, "GET", &by_id, Value::Null).await, 404);
-        assert_eq!(move_as(&office, bob, MOVED, "personal-files/mine").await, 201);
-        expect_hidden(&office, "personal-files/mine").await;
-        worker.stop().await;
-        office.close().await;
+    let office = Office::open().await;
+    let worker = office.node.start_worker();
+    let Office { node, ana, bob } = &office;
+    let carl = node.person("carl").await;
+    for name in ["secret.txt", "later.txt"] {
+        office.write(&format!("{CLOSED}/in/{name}"), name).await;
     }
+    office.deny(bob, CLOSED).await;
+    let shared = format!("{CLOSED}/in");
+    let cell = node.create_cell(&ana.token, "In", &[&shared], &[(&carl.id, "rw")]).await;
+    let delete = async |name: &str| {
+        let url = format!("/dav/{}/{name}", cell.slug);
+        assert_eq!(office.send(&carl, "DELETE", &url).await.status, 204);
+    };
+    delete("secret.txt").await;
+    office.relocate(&shared, MOVED).await;
+    delete("later.txt").await;
+    expect_hidden(&office, MOVED).await;
+    let in_cell = format!("{}/recycle_bin", cell.slug);
+    for (who, bin) in [(ana, BIN), (&carl, BIN), (&carl, in_cell.as_str())] {
+        let names = node.names(&who.token, bin).await;
+        assert_eq!(names, ["later.txt", "secret.txt"], "{} in {bin}", who.login);
+    }
+    let uuid = office.uuid(&format!("{BIN}/secret.txt")).await;
+    let by_id = format!("/a/skep/path/{uuid}");
+    assert_eq!(node.status_as(bob, "GET", &by_id, Value::Null).await, 404);
+    assert_eq!(move_as(&office, bob, MOVED, "common-files/mine").await, 201);
+    expect_hidden(&office, "common-files/mine").await;
+    worker.stop().await;
+    office.close().await;
 }

@@ -29,7 +29,7 @@ async fn comments(office: &Office, who: &Person, path: &str, new: Option<&str>) 
         texts.push(text_of(&message["Message"]));
     }
     drop(socket);
-    server.stop().await;
+    server.close_listener();
     texts.sort();
     texts
 }

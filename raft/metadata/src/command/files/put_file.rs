@@ -81,6 +81,7 @@ pub(super) fn new_version(
         is_placeholder: false,
         hidden_at: 0,
         is_draft: false,
+        ended_in: None,
         visitor_marks: Vec::new(),
     })
 }
@@ -222,6 +223,7 @@ fn write_version(
     record.last_version += 1;
     (record.freed, version.is_placeholder) = (None, false);
     version.is_draft = false;
+    version.ended_in = None;
     version.visitor_marks.clear();
     record.rights_index = transaction.rights_index();
     version.number = record.last_version;

@@ -37,12 +37,15 @@ use crate::state::files::predecessor::is_restricted;
 use crate::state::files::tree::{self, Target};
 use crate::state::files::{freed_name, lock};
 use crate::state::past::bin_role;
+use crate::state::past::stays::Itinerary;
 use crate::state::rejection::Stop;
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{ByIdRecord, Change, EntryKind, FreedBy, FreedName, VersionRecord};
+use crate::wire::meta::v1::{
+    ByIdRecord, Change, EntryKind, FreedBy, FreedName, Stay, VersionRecord,
+};
 
 /// Returns the mark for a file that is about to leave its name, if that may begin a save.
 pub(crate) fn freeing(
@@ -350,6 +353,30 @@ fn move_back(
     Ok(file)
 }
 
+/// Returns, for each version of `source`, the place at which it was replaced, unless that is in the
+/// target's folder. Another folder may have fewer readers.
+fn foreign_places(
+    transaction: &Transaction<'_>,
+    source: &Located,
+    target: &Target,
+    rows: &[(VersionKey, VersionRecord)],
+) -> Result<Vec<Option<Box<Stay>>>, StateError> {
+    let mut places = Vec::new();
+    if transaction.level() >= Level::FIVE && rows.len() > 1 {
+        let here = Vec::from_iter(target.folder.chain_with_self().into_iter().map(tree::bytes_of));
+        let itinerary = Itinerary::of(transaction.state(), source.entry)?;
+        let stays = itinerary.leaving_at(transaction.stamp());
+        for (_, next) in rows.iter().skip(1) {
+            // If the place is not known exactly, the default stands for one that nobody reads.
+            let stay = stays.iter().find(|stay| stay.left_at >= next.created_at);
+            let stay = stay.filter(|stay| stay.passed.is_empty()).cloned().unwrap_or_default();
+            places.push((stay.datasource != 0 || stay.folders != here).then(|| Box::new(stay)));
+        }
+    }
+    places.resize(rows.len(), None);
+    Ok(places)
+}
+
 /// Adds the versions and notes of the discarded `source` to the file at the target, or to a new one
 /// with the given id. The versions keep their ids, because clients hold them as ETags.
 fn absorb(
@@ -360,8 +387,10 @@ fn absorb(
 ) -> Result<Located, Stop> {
     let rows = read::rows::<VersionKey>(transaction.state(), &[&source.entry], Direction::Backward);
     let rows = rows.collect::<Result<Vec<_>, StateError>>()?;
-    for (_, mut version) in rows.into_iter().filter(|(_, it)| !it.is_placeholder && !it.is_hidden())
-    {
+    let places = foreign_places(transaction, source, target, &rows)?;
+    let versions = rows.into_iter().map(|(_, version)| version).zip(places);
+    for (mut version, place) in versions.filter(|(it, _)| !it.is_placeholder && !it.is_hidden()) {
+        let ended_in = version.ended_in.take().or(place);
         content::share(transaction, ContentId(version.content))?;
         version.created_at = transaction.stamp();
         if version.version == source.current.version {
@@ -373,7 +402,7 @@ fn absorb(
         };
         if version.version != source.current.version && transaction.level() >= Level::THREE {
             let key = VersionKey { entry: written.entry, number: Descending(version.number) };
-            transaction.put(&key, &VersionRecord { is_draft: true, ..version });
+            transaction.put(&key, &VersionRecord { is_draft: true, ended_in, ..version });
         }
         file = Ok(written);
     }

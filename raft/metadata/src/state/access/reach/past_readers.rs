@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 
+use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use super::{Sight, Trail, in_force, origin, rights_at};
@@ -28,7 +29,7 @@ pub(crate) struct MovedPast<'a> {
     places: Itinerary,
     /// Those of the caller's roots that the entry has been in.
     roots: Vec<&'a PastRoot>,
-    /// The caller's shares that hold the entry now, and the stamps up to which they hide its past.
+    /// The caller's shares that have held the entry, and the stamps up to which they hide its past.
     shares: Vec<(Cow<'a, Reach>, u64)>,
     /// The stamp up to which the caller's share hides the entry's past.
     since: u64,
@@ -37,9 +38,32 @@ pub(crate) struct MovedPast<'a> {
 impl<'a> Sight<'a> {
     /// Returns `None` if the entry has never moved, or if the reach does not judge former places.
     pub(crate) fn moved_past(&self, entry: EntryId) -> Result<Option<MovedPast<'a>>, StateError> {
+        if self.reach.is_none_or(|reach| reach.past.is_none()) {
+            return Ok(None);
+        }
+        self.past_along(entry, Itinerary::of(self.state, entry)?)
+    }
+
+    /// Returns true if the caller may see a draft that a save has brought from another folder.
+    pub(super) fn shows_foreign_draft(
+        &self,
+        entry: EntryId,
+        version: &VersionRecord,
+        place: &Stay,
+    ) -> Result<bool, StateError> {
+        let places = Itinerary { stays: vec![place.clone()], ..Itinerary::of(self.state, entry)? };
+        let Some(past) = self.past_along(entry, places)? else { return Ok(true) };
+        let periods = past.periods_for(&past.record_of(EntryKind::File, version))?;
+        Ok(periods.periods.first().is_some_and(|period| period.since == 0))
+    }
+
+    fn past_along(
+        &self,
+        entry: EntryId,
+        places: Itinerary,
+    ) -> Result<Option<MovedPast<'a>>, StateError> {
         let Some(reach) = self.reach else { return Ok(None) };
         let Some(readable) = &reach.past else { return Ok(None) };
-        let places = Itinerary::of(self.state, entry)?;
         if places.stays.is_empty() {
             return Ok(None);
         }
@@ -54,10 +78,13 @@ impl<'a> Sight<'a> {
         let mut shares = vec![(Cow::Borrowed(reach), since)];
         for root in roots.iter().copied() {
             if root.reach.as_ref().is_some_and(|it| !it.share_root.is_empty())
-                && depth_in(&places.present, entry, &root.entry).is_some()
                 && let Some(share) = in_force(self.state, root.reach.as_ref(), stamp)?
             {
-                let since = Sight::new(self.state, Some(&*share)).since_of(entry)?;
+                let mut since = Sight::new(self.state, Some(&*share)).since_of(entry)?;
+                if depth_in(&places.present, entry, &root.entry).is_none() {
+                    // A move without a stay may have brought the entry in before it left.
+                    since = places.stays.iter().map(|stay| stay.arrived_at).fold(since, u64::max);
+                }
                 shares.push((share, since));
             }
         }
@@ -157,7 +184,7 @@ impl MovedPast<'_> {
     fn since_in(&self, stay: &Stay, record: &CurrentRecord, needs: u32) -> Result<u64, StateError> {
         let mut since = u64::MAX;
         for (share, hidden_until) in &self.shares {
-            if let Some(place) = self.within_share(stay, &share.share_root)
+            if let Some(place) = self.within_share(stay, &share.share_root)?
                 && self.rights_in(share, &place, record)? & needs == needs
             {
                 since = since.min(*hidden_until);
@@ -195,15 +222,15 @@ impl MovedPast<'_> {
 
     /// Returns a place within a share as if its root had never moved. The moves of that root
     /// are judged by the share's `since`.
-    fn within_share(&self, stay: &Stay, root: &[u8]) -> Option<Stay> {
-        let mut now = Stay { passed: stay.passed.clone(), ..self.places.present.clone() };
-        if root == self.entry.0 {
-            return Some(now);
+    fn within_share(&self, stay: &Stay, root: &Bytes) -> Result<Option<Stay>, StateError> {
+        let Ok(id) = EntryId::try_from(root.as_ref()) else { return Ok(None) };
+        let Some(depth) = depth_in(stay, self.entry, root) else { return Ok(None) };
+        let named = PastRoot { entry: root.clone(), ..PastRoot::default() };
+        if self.was_in_namesake(&named, stay, depth)? {
+            return Ok(None);
         }
-        let depth = now.depth_of(root)?;
-        now.folders.truncate(depth);
-        now.names.truncate(depth);
-        Some(now.with_rest(stay, stay.depth_of(root)?))
+        let now = Itinerary::of(self.sight.state, id)?.present;
+        Ok(Some(Stay { passed: stay.passed.clone(), ..now }.with_rest(stay, depth)))
     }
 
     /// Returns the rights to read and download that a reach gives at a place.

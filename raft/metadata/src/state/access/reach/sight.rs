@@ -428,6 +428,10 @@ impl<'a> Sight<'a> {
         entry: EntryId,
         version: &VersionRecord,
     ) -> Result<bool, StateError> {
+        if let Some(place) = &version.ended_in {
+            let is_shown = !self.hides_draft(version);
+            return Ok(is_shown && self.shows_foreign_draft(entry, version, place)?);
+        }
         if let Some(past) = self.moved_past(entry)? {
             return past.shows_version(version);
         }
