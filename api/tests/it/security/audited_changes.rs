@@ -49,6 +49,9 @@ async fn accounts_grants_and_settings_have_their_values_before_and_after() {
     let days = json!({"Days": 30, "Reads": "downloads"});
     let days = logged(&office, "PUT /a/skep/audit/settings", days).await;
     assert_eq!(days, ["", "||retention in days|90|30"]);
+    let none = json!({"VersioningPolicyName": ""});
+    let policy = logged(&office, "POST /a/config/datasource/personal", none).await.concat();
+    assert!(policy.starts_with("personal") && !policy.contains("0000-"), "{policy}");
     let gone = logged(&office, "DELETE /a/user/bob", Value::Null).await;
     assert_eq!(gone[0], "bob");
     let id = format!("bob||id of the remaining files|{}|", office.bob.id);

@@ -12,13 +12,17 @@ use crate::keys::{
     DatasourceKey, DeviceKey, NodeKey, PolicyKey, RoleKey, StateKey, TokenByIdKey, TokenKey,
     UserGroupKey, UserKey, WorkspaceKey,
 };
+use crate::level::Level;
 use crate::state::overlay::ChangedRow;
 use crate::state::people::{ROOT_GROUP, optional_id};
+use crate::state::policy::built_in_at;
 use crate::state::rights::DENIALS;
 use crate::state::transaction::Transaction;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::identity_command::What;
-use crate::wire::meta::v1::{Command, DeviceRecord, IdentityCommand, command};
+use crate::wire::meta::v1::{
+    Command, DeviceRecord, IdentityCommand, VersioningPolicyRecord, cluster_command, command,
+};
 
 /// The number of grants that a subject names.
 const GRANTS_MAX: usize = 20;
@@ -58,6 +62,7 @@ impl<'a> Names<'a> {
     }
 
     fn find(&self, id: RecordId) -> Result<Option<String>, StateError> {
+        let is_meant = |policy: &VersioningPolicyRecord| policy.id.as_ref() == id.0.as_slice();
         Ok(if id == ROOT_GROUP {
             Some("everybody".to_owned())
         } else if let Some(user) = self.record(&UserKey { user: id })? {
@@ -69,6 +74,8 @@ impl<'a> Names<'a> {
         } else if let Some(workspace) = self.record(&WorkspaceKey { workspace: id })? {
             Some(if workspace.label.is_empty() { workspace.slug } else { workspace.label })
         } else if let Some(policy) = self.record(&PolicyKey { policy: id })? {
+            Some(policy.name)
+        } else if let Some(policy) = built_in_at(Level::FIVE).into_iter().find(is_meant) {
             Some(policy.name)
         } else {
             let hash = self.record(&TokenByIdKey { token: id })?.unwrap_or_default();
@@ -134,6 +141,11 @@ impl<'a> Names<'a> {
                 }
                 Some(_) | None => {}
             }
+        }
+        if let Some(command::What::Cluster(cluster)) = &command.what
+            && let Some(cluster_command::What::DeletePolicy(delete)) = &cluster.what
+        {
+            return self.of_id(&delete.policy);
         }
         match action {
             "set-roles" | "set-members" => self.in_text(first),
