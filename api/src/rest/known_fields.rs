@@ -21,7 +21,8 @@ use crate::request::field_names::{check_parameters, is_empty, unknown_field};
 const UNREAD: [(&str, &str, &str); 15] = [
     ("PersonalTokenRequest", "TokenMessage", "CreatedBy UpdatedAt"),
     ("restDocumentAccessTokenRequest", "", "ClientID"),
-    ("PutUserRequest", "idmUser", "LastConnected"),
+    // The rows of a checked import are bodies for this call too.
+    ("PutUserRequest", "idmUser", "LastConnected Line Problem"),
     ("RoleReference", "idmRole", ""),
     ("PutRoleRequest", "idmRole", ""),
     ("TeamMembersRequest", "", "add remove"),

@@ -8,7 +8,7 @@ use skep_metadata::wire::meta::v1::WorkspaceRecord;
 use skep_placement::ids::{DatasourceId, EntryId};
 
 use crate::app::Caller;
-use crate::auth::rights::{ReadAccount, WriteTree};
+use crate::auth::rights::{ReadAccount, ReadTree, WriteTree};
 use crate::error_code::Failure;
 use crate::service::files::tree::{StatRequest, entry_id};
 use crate::service::objects::public;
@@ -19,6 +19,8 @@ pub(crate) async fn is_public(caller: &Caller, path: &UserPath) -> Result<bool, 
     let _is_no_visitor = caller.own::<ReadAccount>()?;
     let place = caller.place(path.clone())?;
     if place.is_top_level() || place.is_in_recycle_bin() || !caller.may::<WriteTree>(&place) {
+        // A hidden workspace must be refused like a missing one.
+        let _may_see = caller.at::<ReadTree>(path)?;
         return Ok(false);
     }
     let mut proof = caller.at::<WriteTree>(path)?;

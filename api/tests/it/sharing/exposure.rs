@@ -41,7 +41,7 @@ async fn writers_learn_that_a_link_covers_a_folder() {
     let cell = office.cell(&[(&office.bob.id, "rw"), (&reader.id, "r")]).await;
     assert!(office.is_public(&office.bob, &cell.slug).await, "a member who may write");
     assert!(!office.is_public(&reader, &cell.slug).await, "a member who may only read");
-    assert_eq!(office.stranger("GET", &link, "/download/plan.txt").await.status, 200);
+    assert_eq!(office.stranger("POST", &link, "/download/plan.txt").await.status, 200);
     assert!(!office.is_public(&office.bob, &cell.slug).await, "the link is used up");
     office.close().await;
 }
@@ -49,6 +49,7 @@ async fn writers_learn_that_a_link_covers_a_folder() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transfer_stays_out_of_a_folder_that_took_the_chosen_name() {
     let office = Office::open().await;
+    let _jobs = office.node.start_worker();
     let folder = "personal-files/out";
     office.write(&format!("{folder}/f"), "text").await;
     let chosen = office.uuid(folder).await;
