@@ -13,7 +13,7 @@ use skep_metadata::state::{lineage, rights};
 use skep_metadata::wire::meta::v1::batch_step::What;
 use skep_metadata::wire::meta::v1::{
     AttachmentsPage, AttachmentsQuery, DeleteEntry, Entry, EntryPath, FormerPlace, HoldsStill,
-    LocateAnswer, MoveEntry, Precondition, StatQuery, answer, query,
+    LocateAnswer, MoveEntry, Precondition, StatQuery, answer, attachment, query,
 };
 use skep_placement::ids::EntryId;
 
@@ -204,10 +204,14 @@ impl Reunion<'_> {
         let path = EntryPath::new(folder.clone(), Vec::new());
         let entry = stat(self.service, self.place, path).await?;
         let wanted = AttachmentsQuery { entries: vec![folder.clone()], ..Default::default() };
-        let attached = self.attachments(wanted).await?.found;
+        let attached = self.attachments(wanted).await?;
+        // Its closed names go to its parent.
+        let mut rows = attached.found.iter().flat_map(|it| &it.rows);
+        let is_bare = attached.entries_done == 1
+            && rows.all(|row| matches!(row.what, Some(attachment::What::ClosedName(_))));
         let view = self.service.metadata().system(self.context.continued().deadline()).await?;
         Ok(entry.is_some_and(|it| it.created_at > self.recycled_at && it.meta.is_empty())
-            && attached.is_empty()
+            && is_bare
             && !rights::opens_any(
                 &view,
                 self.place.datasource(),

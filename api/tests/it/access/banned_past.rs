@@ -33,7 +33,10 @@ async fn a_restore_lifts_no_ban_on_a_path_that_has_been_renamed() {
     let task = run(&office.node, &bob.token, "restore-instant", &restore).await;
     assert_eq!(task["ErrorCode"], "forbidden", "{task}");
     office.play(bob, "GET ~/open/f/pay.txt 404").await;
-    office.restore(&cell, &then, "Finished").await;
+    office.restore(&cell, &then, "Error").await;
+    let confirmed = json!({"node": cell, "at": then, "intoShares": true});
+    let task = run(&office.node, &office.ana.token, "restore-instant", &confirmed).await;
+    assert_eq!(task["Status"], "Finished", "{task}");
     office.node.stop().await;
 }
 

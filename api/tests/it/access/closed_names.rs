@@ -14,6 +14,12 @@ use crate::jobs::run;
 use crate::people_fixtures::column;
 
 impl Office {
+    /// Starts an office whose administrator's token outlasts the hour.
+    async fn lasting(paths: &[&str]) -> Self {
+        let office = Self::with(paths).await;
+        Self { admin: office.node.with_new_token(&office.admin).await, ..office }
+    }
+
     /// Sends one of Ana's requests to an address that takes a path.
     async fn change_at(&self, address: &str, method: &str, path: &str) {
         let url = format!("{address}/common-files/{path}");
@@ -51,10 +57,10 @@ impl Office {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_denial_outlasts_its_file_in_every_protocol() {
-    let office = Office::with(&["common-files/open.txt", "personal-files/far.txt"]).await;
+    let office = Office::lasting(&["common-files/open.txt", "personal-files/far.txt"]).await;
     let _jobs = office.node.start_worker();
     let addresses = ["/a/skep/files", "/io", "/dav", "/remote.php/dav/files/ana"];
-    let files = ["0", "1", "2", "3", "4", "5", "6", "7", "8", "parts"];
+    let files = ["0.a", "1.a", "2.a", "3.a", "4.a", "5.a", "6.a", "7.a", "8.a", "9.a"];
     for (file, address) in files.iter().zip(addresses.iter().cycle()) {
         office.create(&[&format!("common-files/{file}")]).await;
         office.close_to_bob(file).await;
@@ -67,18 +73,19 @@ async fn a_denial_outlasts_its_file_in_every_protocol() {
     for (file, address) in files.iter().zip(addresses) {
         office.change_at(address, "PUT", file).await;
     }
-    office.create(&["common-files/4", "common-files/renamed.txt"]).await;
+    office.create(&["common-files/4.a", "common-files/renamed.txt"]).await;
     for (kind, from, to) in [
-        ("copy", "common-files/open.txt", "5"),
-        ("copy", "personal-files/far.txt", "6"),
-        ("move", "personal-files/far.txt", "7"),
+        ("copy", "common-files/open.txt", "5.a"),
+        ("copy", "personal-files/far.txt", "6.a"),
+        ("move", "personal-files/far.txt", "7.a"),
     ] {
         assert_eq!(office.transfer_by_job(kind, from, to).await, "Finished", "{to}");
     }
-    let step = json!({"Type": "MOVE", "Path": "common-files/open.txt", "Target": "common-files/8"});
+    let step =
+        json!({"Type": "MOVE", "Path": "common-files/open.txt", "Target": "common-files/8.a"});
     office.node.call_as(&office.ana, "POST", "/a/tree/batch", json!({"Operations": [step]})).await;
-    let upload = office.send_parts("parts").await;
-    assert_eq!(office.call_upload("POST", &format!("{upload}/parts"), &[], "").await, 204);
+    let upload = office.send_parts("9.a").await;
+    assert_eq!(office.call_upload("POST", &format!("{upload}/9.a"), &[], "").await, 204);
     office.only_ana_reads(&files).await;
     office.play(&office.bob, "GET ~/renamed.txt 200").await;
     office.node.stop().await;
@@ -88,7 +95,7 @@ async fn a_denial_outlasts_its_file_in_every_protocol() {
 async fn a_closed_name_follows_its_folder_and_outlasts_it() {
     let paths = ["a/in/pay.txt", "b/in/pay.txt", "c/in/pay.txt", "d/in/pay.txt", "new/in/pay.txt"];
     let paths = paths.map(|path| format!("common-files/{path}"));
-    let office = Office::with(&paths.each_ref().map(String::as_str)).await;
+    let office = Office::lasting(&paths.each_ref().map(String::as_str)).await;
     let _jobs = office.node.start_worker();
     office.create(&["personal-files/far/in/pay.txt"]).await;
     for denied in ["a/in/pay.txt", "b/in/pay.txt", "c/in", "d/in/pay.txt"] {
@@ -118,7 +125,7 @@ async fn a_closed_name_follows_its_folder_and_outlasts_it() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_closed_name_ends_with_its_rule() {
-    let office = Office::with(&["common-files/lifted.txt", "common-files/pay.txt"]).await;
+    let office = Office::lasting(&["common-files/lifted.txt", "common-files/pay.txt"]).await;
     let Office { node, admin, ana, bob } = &office;
     let id = office.id("common-files/lifted.txt").await;
     office.close_to_bob("lifted.txt").await;
@@ -150,7 +157,7 @@ async fn a_closed_name_ends_with_its_rule() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_editors_copy_has_the_restrictions_of_its_original() {
-    let office = Office::with(&["common-files/pay.txt", "common-files/tagged.txt"]).await;
+    let office = Office::lasting(&["common-files/pay.txt", "common-files/tagged.txt"]).await;
     let Office { ana, bob, .. } = &office;
     office.close_to_bob("pay.txt").await;
     office.classify("tagged.txt", "secret").await;

@@ -393,7 +393,7 @@ async fn the_past_is_not_copied_into_a_namesake_of_its_denied_folder() {
     office.set(&office.bob.id, "deny", "common-files/hr").await;
     let copy = format!("COPY ~@{}/hr/pay.txt ~/hr/pay.txt 409", now());
     office.play(&office.ana, "DELETE ~/hr 204").await;
-    office.create(&["common-files/hr"]).await;
+    office.play(&office.bob, "MKCOL ~/hr 201").await;
     office.play(&office.ana, &copy).await;
     office.node.stop().await;
 }

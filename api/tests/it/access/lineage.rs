@@ -148,9 +148,15 @@ async fn a_restricted_folder_is_not_restored_into_another_of_the_same_name() {
     let _jobs = office.node.start_worker();
     office.restrict().await;
     let then = now();
-    for folder in ["denied", "narrow", "ruled"].map(|name| format!("common-files/a/{name}")) {
-        office.expect(&office.ana, &format!("DELETE {folder} 204")).await;
-        office.create(&[&folder]).await;
+    let folders = ["denied", "narrow", "ruled"].map(|name| format!("common-files/a/{name}"));
+    // Only the name of a renamed folder becomes free of its restrictions.
+    for folder in &folders {
+        let script = format!("MOVE {folder} {folder}-old 201\nDELETE {folder}-old 204");
+        office.expect(&office.ana, &script).await;
+    }
+    office.node.skip_seconds(3_700).await;
+    for folder in &folders {
+        office.create(&[folder]).await;
         office.restore(&format!("{folder}/in/x.txt"), &then, "Error").await;
         office
             .expect(&office.ana, &format!("GET {folder}/in/x.txt 404\nDELETE {folder} 204"))

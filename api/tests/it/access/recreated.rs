@@ -99,7 +99,7 @@ async fn a_folder_is_not_restored_below_the_replacement_of_its_denied_parent() {
     office.set(&bob.id, "deny", "common-files/hr").await;
     let then = now();
     office.play(ana, "MOVE ~/hr ~/old 201\nMOVE ~/old/d/pay.txt ~/old/pay.txt 201").await;
-    office.create(&["common-files/hr"]).await;
+    office.play(bob, "MKCOL ~/hr 201").await;
     office.play(ana, "MOVE ~/old/d ~/hr/d 201").await;
     office.restore("common-files/hr/d", &then, "Error").await;
     office.play(bob, "GET ~/hr/d/pay.txt 404").await;

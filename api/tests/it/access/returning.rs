@@ -113,7 +113,7 @@ async fn a_copy_of_the_past_beside_its_source_keeps_restrictions() {
         office.play(bob, "GET ~/w/open.txt 200").await;
     }
     office.play(ana, "MOVE ~/w/hr ~/w/people 201").await;
-    office.create(&["common-files/w/hr"]).await;
+    office.play(bob, "MKCOL ~/w/hr 201").await;
     office.play(ana, &format!("COPY {past}/w/hr/pay.txt ~/w/hr/copy.txt 409")).await;
     office.node.stop().await;
 }

@@ -66,7 +66,7 @@ async fn existing_homes_stay_and_clients_see_no_parts() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_closed_name_moves_with_its_home() {
-    let office = Office::spread().await;
+    let mut office = Office::spread().await;
     let _jobs = office.node.start_worker();
     let Office { node, ana, bob, .. } = &office;
     let cell = office.cell(&[(&bob.id, "r")]).await;
@@ -76,6 +76,9 @@ async fn a_closed_name_moves_with_its_home() {
     office.administer("PUT", "/a/acl", row).await;
     assert_eq!(office.send(ana, "DELETE", &format!("/dav/{PLAN}")).await.status, 204);
     node.skip_seconds(3_700).await;
+    office.node.admin_session.take();
+    office.bob.token = office.node.session_of("bob").await;
+    let Office { node, ana, bob, .. } = &office;
     let old_part = node.home_group(&ana.id);
     let asked = json!({"Datasource": "personal", "Login": ana.login, "Again": true});
     let plan = office.administer("POST", "/a/skep/spread/plan", asked).await;

@@ -68,7 +68,7 @@ async fn a_suspended_bucket_calls_its_writes_null_and_keeps_the_rest() {
     office.expect_s3(ana, "PUT pics/hr/pay secret 200").await;
     office.deny_in_bucket(bob, "pics/hr").await;
     office.enable_versioning().await;
-    office.expect_s3(ana, "DELETE pics/hr/pay 204\nDELETE pics/hr/ 204\nPUT pics/hr/x 1 200").await;
+    office.expect_s3(ana, "DELETE pics/hr/pay 204\nDELETE pics/hr/ 204").await;
     assert_eq!(configure(&office, admin, "pics", "Suspended").await, 200);
     office.expect_s3(bob, "PUT pics/hr/y 1 200\nPUT pics/hr/pay mine 403").await;
     assert_eq!(send("GET /pics/hr/pay?versionId=null", "").await.text(), "secret");
