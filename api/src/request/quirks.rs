@@ -62,6 +62,7 @@ const CLIENTS: &[KnownClient] = &[
         mark: Mark::AllOf(&["mirall/", "ownCloud"]),
         quirks: &[Quirk::OAuthOffer, Quirk::EmptiesKeptFolders],
     },
+    KnownClient { mark: Mark::AnyOf(&["owncloudcmd"]), quirks: &[Quirk::EmptiesKeptFolders] },
     KnownClient {
         mark: Mark::AnyOf(&[
             "Nextcloud-android",

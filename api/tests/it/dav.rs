@@ -457,6 +457,7 @@ async fn conditions_see_an_older_file_and_look_through_a_proxy() {
     let token = node.token().await;
     let status = async |method: &str, path: &str, name: &str, value: &str| {
         let request = Request::builder().method(method).uri(path).header(name, value);
+        let request = request.header("content-length", 0);
         let request = request.header("authorization", format!("Bearer {token}"));
         node.send(request.body(Body::empty()).expect("a request")).await.status.as_u16()
     };

@@ -11,6 +11,7 @@ use crate::harness::Node;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_mirror_of_the_home_removes_nothing_from_other_workspaces() {
     let node = Node::start().await;
+    let worker = node.start_worker();
     let ana = node.person("ana").await;
     let desktop = Client::desktop(&node, &ana);
     desktop.expect(201, &["MKCOL common-files/d", "PUT common-files/d/f", "PUT mine"]).await;
@@ -39,7 +40,10 @@ async fn a_mirror_of_the_home_removes_nothing_from_other_workspaces() {
         let whole = [format!("DELETE {folder}/{name}"), format!("MOVE {folder}/{name} new")];
         owncloud.expect(403, &[&whole[0], &whole[1]]).await;
     }
+    let command = Client { agent: "Mozilla/5.0 (Linux) mirall/2.11.0 (owncloudcmd)", ..desktop };
+    assert!(command.list("").await["common-files"].letters.contains("DNV"));
     owncloud.expect(204, &["DELETE common-files/d/f"]).await;
+    worker.stop().await;
     node.stop().await;
 }
 
