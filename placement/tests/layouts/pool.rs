@@ -79,7 +79,7 @@ impl Pool {
         gained.copied().collect()
     }
 
-    /// Returns the places for whole copies that have changed their device since `before`, divided by
+    /// Returns the places for whole copies that have another device than `before`, divided by
     /// the least that gives every device as many of them as it has now.
     pub(crate) fn moved_copies(&self, before: &Self) -> f64 {
         let code = self.state.scheme.profile.code.whole_copies();

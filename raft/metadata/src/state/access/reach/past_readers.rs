@@ -159,7 +159,7 @@ impl MovedPast<'_> {
 
     /// Judges all stays. Rules on files test `record`.
     fn periods_for(&self, record: &CurrentRecord) -> Result<PastPeriods, StateError> {
-        // Whoever could download the past from here must be allowed to download it there too.
+        // A caller who could download the past from here must be allowed that there too.
         let here = self.rights_in(self.reach, &self.places.present, record)?;
         let needs = bits::READ | (here & bits::DOWNLOAD);
         let mut periods: Vec<PastPeriod> = Vec::new();
