@@ -11,7 +11,7 @@ use skep_placement::ids::{EntryId, GroupId};
 
 use super::position::JobPosition;
 use super::staged_copy::staged_root;
-use super::transfer_job::copied_entry;
+use super::transfer_job::{copied_entry, was_made_as};
 use super::{JobKind, TransferParameters, has_ended, job_id, transfer_label};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Administer, Authorized, Cluster, ReadTree};
@@ -87,7 +87,9 @@ impl Service {
             let is_copy = JobKind::of(job) == Some(JobKind::Copy);
             let copies = [copied_entry(job_id(job), done, source), staged_root(job, &position)];
             // Only a move brings the source itself. An entry's past has the same id as its present.
-            let is_result = |there| copies.contains(&there) || (!is_copy && there == source);
+            let is_result = |there| {
+                copies.iter().any(|copy| was_made_as(there, *copy)) || (!is_copy && there == source)
+            };
             let there = self.entry_at(view, owner, target, context).await?;
             let has_arrived = there.is_some_and(is_result)
                 && (is_copy || self.entry_at(view, owner, node, context).await? != Some(source));

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use skep_admission::out_of_line;
+use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
     CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, Precondition, tree_command,
 };
@@ -206,9 +207,9 @@ async fn begin(
     recoveries::note(running, position, &groups).await?;
     // A copy that may overwrite its target is always staged. If it were a single command, a retry
     // would overwrite the copy that the first attempt made, whereas a staged copy is linked only
-    // once.
+    // once. An heir's name is free, and its command inherits by itself.
     position.stepwise =
-        (endpoints.overwrite || position.predecessor.is_some()) && endpoints.removal.is_none();
+        endpoints.overwrite && position.predecessor.is_none() && endpoints.removal.is_none();
     position.source = Some(entry_id(source).to_string());
     position.source_etag = Some(source.etag.clone());
     // A share does not allow reading the state from before the share was created.
@@ -280,7 +281,7 @@ async fn is_already_transferred(
     let there = entry_id(&there);
     // Only a move brings the source itself. The past of an entry has the same id as its present.
     let is_moved = endpoints.removal.is_some() && there == source;
-    if is_moved || there == copied_entry(running.id(), position.item, source) {
+    if is_moved || was_made_as(there, copied_entry(running.id(), position.item, source)) {
         return Ok(true);
     }
     if endpoints.overwrite {
@@ -435,7 +436,12 @@ async fn step_and_verify(
         .service()
         .stat_if_exists(&mut endpoints.target, StatRequest::default(), &running.context())
         .await?;
-    if there.is_some_and(|there| entry_id(&there) == wanted) { Ok(()) } else { Err(failure) }
+    if there.is_some_and(|it| was_made_as(entry_id(&it), wanted)) { Ok(()) } else { Err(failure) }
+}
+
+/// Returns true if an entry has the id that was drawn for it, or has inherited a lineage with it.
+pub(super) fn was_made_as(entry: EntryId, drawn: EntryId) -> bool {
+    lineage::successor(&entry.0, drawn.0) == entry.0
 }
 
 /// Predicts the id that the state machine assigns to a copy made with this job's seed. The id is

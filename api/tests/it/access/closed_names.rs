@@ -28,10 +28,11 @@ impl Office {
         assert!(answer.status.is_success(), "{method} {url}: {}", answer.text());
     }
 
-    /// Runs a job that copies or moves, and returns its status.
-    async fn transfer_by_job(&self, kind: &str, from: &str, to: &str) -> Value {
+    /// Runs a job that copies or moves, and checks its status.
+    async fn transfer_by_job(&self, kind: &str, from: &str, to: &str, status: &str) {
         let wanted = json!({"nodes": [from], "target": format!("common-files/{to}")});
-        run(&self.node, &self.ana.token, kind, &wanted).await["Status"].take()
+        let task = run(&self.node, &self.ana.token, kind, &wanted).await;
+        assert_eq!(task["Status"], status, "{to}: {task}");
     }
 
     /// Empties the bin, and lets the hour and the history pass.
@@ -79,7 +80,7 @@ async fn a_denial_outlasts_its_file_in_every_protocol() {
         ("copy", "personal-files/far.txt", "6.a"),
         ("move", "personal-files/far.txt", "7.a"),
     ] {
-        assert_eq!(office.transfer_by_job(kind, from, to).await, "Finished", "{to}");
+        office.transfer_by_job(kind, from, to, "Finished").await;
     }
     let step =
         json!({"Type": "MOVE", "Path": "common-files/open.txt", "Target": "common-files/8.a"});
@@ -93,32 +94,34 @@ async fn a_denial_outlasts_its_file_in_every_protocol() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_closed_name_follows_its_folder_and_outlasts_it() {
-    let paths = ["a/in/pay.txt", "b/in/pay.txt", "c/in/pay.txt", "d/in/pay.txt", "new/in/pay.txt"];
-    let paths = paths.map(|path| format!("common-files/{path}"));
+    let paths =
+        ["a", "b", "c", "d", "e", "new"].map(|top| format!("common-files/{top}/in/pay.txt"));
     let office = Office::lasting(&paths.each_ref().map(String::as_str)).await;
     let _jobs = office.node.start_worker();
     office.create(&["personal-files/far/in/pay.txt"]).await;
-    for denied in ["a/in/pay.txt", "b/in/pay.txt", "c/in", "d/in/pay.txt"] {
+    for denied in ["a/in/pay.txt", "b/in/pay.txt", "c/in", "d/in/pay.txt", "e"] {
         office.close_to_bob(denied).await;
     }
     let script = "DELETE ~/a/in/pay.txt 204\nMOVE ~/a ~/moved 201\nDELETE ~/moved 204
-                  DELETE ~/b 204\nDELETE ~/c 204\nDELETE ~/d 204";
+                  DELETE ~/b 204\nDELETE ~/c 204\nDELETE ~/d 204\nDELETE ~/e 204";
     office.play(&office.ana, script).await;
     office.forget_deletions().await;
-    let listed = ["b/in/pay.txt", "c/in", "d/in/pay.txt", "moved/in/pay.txt"];
+    let listed = ["b/in/pay.txt", "c/in", "d/in/pay.txt", "e", "moved/in/pay.txt"];
     let mut found = column(&office.deleted_paths().await, "/Path");
     found.sort();
     assert_eq!(found, listed.map(|path| format!("common-files/{path}")));
 
     office.create(&["common-files/a/in/pay.txt", "common-files/moved/in/pay.txt"]).await;
     office.change_at("/io", "PUT", "c/in/pay.txt").await;
-    assert_eq!(office.transfer_by_job("move", "common-files/new", "b").await, "Error");
-    assert_eq!(office.transfer_by_job("copy", "personal-files/far", "b").await, "Finished");
+    office.transfer_by_job("move", "common-files/new", "b", "Error").await;
+    office.transfer_by_job("copy", "personal-files/far", "b", "Finished").await;
+    office.transfer_by_job("copy", "common-files/new", "e", "Finished").await;
     let past = format!("common-files@{}/new", instant::show(office.node.clock.micros()));
     office.play(&office.ana, &format!("COPY {past} ~/d 201")).await;
     office
         .only_ana_reads(&["moved/in/pay.txt", "b/in/pay.txt", "c/in/pay.txt", "d/in/pay.txt"])
         .await;
+    office.only_ana_reads(&["e/in/pay.txt"]).await;
     office.play(&office.bob, "GET ~/a/in/pay.txt 200\nPROPFIND ~/b/in 207").await;
     office.node.stop().await;
 }
