@@ -168,8 +168,14 @@ impl AdminParts {
     ) -> Result<AdminCall, Status> {
         let context =
             RequestContext::new(admit(request, name)?.into(), IpAddr::V4(Ipv4Addr::LOCALHOST));
-        let view =
-            self.metadata.system(context.deadline()).await.map_err(|error| status(error.into()))?;
+        let view = match self.metadata.system(context.deadline()).await {
+            Ok(view) => view,
+            Err(error) => {
+                let old = self.upgrade.old_nodes().await;
+                let named = (!old.is_empty()).then(|| Status::failed_precondition(old.join("; ")));
+                return Err(named.unwrap_or_else(|| status(error.into())));
+            }
+        };
         if !CALLS_AT_ANY_LEVEL.contains(&name) {
             self.check_level()?;
         }

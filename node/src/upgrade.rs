@@ -88,20 +88,15 @@ impl Upgrade {
         Self { metadata, peers, folder: Arc::new(Mutex::new(Arc::downgrade(folder))) }
     }
 
+    /// Names the running nodes that are too old for this one. They may be why it lacks a quorum.
+    pub(crate) async fn old_nodes(&self) -> Vec<String> {
+        let old = old_peers::running(&self.metadata, &self.peers).await;
+        old.into_iter().map(|warning| warning.text).collect()
+    }
+
     /// Reads the cluster's level, and asks every member for that of its folder.
     pub(crate) async fn status(&self) -> Result<UpgradeStatus, UpgradeError> {
-        let view = match self.view().await {
-            Ok(view) => view,
-            Err(error) => {
-                let old = old_peers::running(&self.metadata, &self.peers).await;
-                let old: Vec<_> = old.into_iter().map(|warning| warning.text).collect();
-                return Err(if old.is_empty() {
-                    error.into()
-                } else {
-                    UpgradeError::NotReady(old)
-                });
-            }
-        };
+        let view = self.view().await?;
         let mut members = view.nodes()?;
         members.retain(|node| node.state() != meta::NodeState::Removed);
         let asked = members.into_iter().map(|node| async move {

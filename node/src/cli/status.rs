@@ -232,7 +232,11 @@ fn can_fail(margin: &StatusRow<'_>) -> String {
     let answer = match (margin.number("now"), margin.number("healthy")) {
         (now, healthy) if now == healthy => counted(now),
         (now, healthy) => {
-            format!("{} ({} once everything is back and repaired)", counted(now), counted(healthy))
+            format!(
+                "{} ({} once everything is back, has room and is repaired)",
+                counted(now),
+                counted(healthy)
+            )
         }
     };
     format!("can fail without an outage: {answer}")
@@ -243,7 +247,9 @@ fn zone_can_fail(status: &Value) -> Option<String> {
     let margin = &status["zone_can_fail"];
     let answer = match (margin["now"].as_bool()?, margin["healthy"].as_bool()?) {
         (true, _) => "yes",
-        (false, true) => "not now (yes once everything is back, and all data has moved)",
+        (false, true) => {
+            "not now (yes once everything is back and has room, and all data has moved)"
+        }
         (false, false) => "no",
     };
     Some(format!("a whole zone can fail: {answer}"))

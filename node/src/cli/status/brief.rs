@@ -116,7 +116,8 @@ mod tests {
             "",
             "room: 1.0 KiB of files still fit, of 2.0 KiB; limited by node n2",
             "redundancy: reduced; chunks to repair or move: 7",
-            "can fail without an outage: nothing (1 node once everything is back and repaired)",
+            "can fail without an outage: nothing (1 node once everything is back, has \
+             room and is repaired)",
             "last good off-site backup: 5 hours ago; no schedule",
         ];
         assert_eq!(lines(&with_a_dead_node(), 100 + 5 * 3_600), expected);

@@ -62,7 +62,7 @@
       {#if margin?.healthy && margin.now !== margin.healthy}{t`${countOf(
           margin.healthy,
           margin.domain,
-        )} once everything is back and repaired.`}{/if}
+        )} once everything is back, has room and is repaired.`}{/if}
       <a class="textlink" href="/admin/groups">
         {#if tolerance.voters == null}{t`A Raft group has no quorum.`}{:else if margin?.domain === 'device'}{t`This does not count the disks of data folders.`}{:else}{t`This holds for both contents and metadata.`}{/if}
       </a>
