@@ -11,8 +11,11 @@ mod limits;
 mod pieces;
 mod worker;
 
+use std::collections::VecDeque;
 use std::ops::Range;
 
+use bytes::Bytes;
+use futures_util::TryStreamExt;
 use futures_util::future::BoxFuture;
 use skep_metadata::wire::meta::v1::{
     Actor, ContentCommand, ContentQuery, NewVerdict, PutVerdicts, ScanTarget, ScannerSettings,
@@ -118,19 +121,8 @@ async fn scan_large(
     if let Some(verdict) = valid_verdict(service, settings, datasource, &target).await? {
         return Ok(verdict);
     }
-    let mut worst = Verdict { kind: VerdictKind::Clean.into(), ..Verdict::default() };
-    for piece in pieces::of(settings, target.size) {
-        // Large contents take turns piece by piece, so that a huge one holds up no other.
-        let _turn = service.scans().piece_turns.acquire().await;
-        let verdict = scan_piece(service, settings, datasource, target.content, piece).await?;
-        if worst.kind() == VerdictKind::Clean || verdict.kind() == VerdictKind::Infected {
-            worst = verdict;
-        }
-        if worst.kind() == VerdictKind::Infected {
-            break;
-        }
-    }
-    Ok(keep(service, datasource, target, worst).await)
+    let verdict = scan(service, settings, datasource, &target).await?;
+    Ok(keep(service, datasource, target, verdict).await)
 }
 
 async fn keep(
@@ -164,14 +156,60 @@ async fn valid_verdict(
     Ok(stored.filter(|verdict| !settings.wants_scan(target.size, Some(verdict))))
 }
 
-/// Scans a content that is not large.
+/// Returns the worst verdict on the pieces of a content.
 async fn scan(
     service: &Service,
     settings: &ScannerSettings,
     datasource: DatasourceId,
     target: &ScanTarget,
 ) -> Result<Verdict, Failure> {
-    scan_piece(service, settings, datasource, target.content, 0..target.size).await
+    let mut open = VecDeque::from_iter(pieces::of(settings, target.size));
+    let is_large = open.len() > 1;
+    let mut is_cut = is_large;
+    let mut worst = Verdict { kind: VerdictKind::Clean.into(), ..Verdict::default() };
+    while let Some(piece) = open.pop_front() {
+        // Large contents take turns piece by piece, so that a huge one holds up no other.
+        let _turn = if is_large { Some(service.scans().piece_turns.acquire().await) } else { None };
+        let sent = piece.clone();
+        let verdict = scan_piece(service, settings, datasource, target.content, sent).await?;
+        let is_too_long = [clamd::TOO_LONG, clamd::TOO_LARGE].contains(&verdict.reason.as_str());
+        if let Some(halves) = pieces::halves(piece).filter(|_| is_too_long) {
+            open.extend(halves);
+            is_cut = true;
+            // The other reason stays, because it may be about a packed member.
+            if verdict.reason == clamd::TOO_LONG {
+                continue;
+            }
+        }
+        if worst.kind() == VerdictKind::Clean || verdict.kind() == VerdictKind::Infected {
+            worst = verdict;
+        }
+        if worst.kind() == VerdictKind::Infected {
+            break;
+        }
+    }
+    if is_cut
+        && worst.kind() == VerdictKind::Clean
+        && is_one_stream(service, datasource, target).await?
+    {
+        worst.set_kind(VerdictKind::Unscannable);
+        "it is compressed as a whole, and too large to be scanned in one piece"
+            .clone_into(&mut worst.reason);
+    }
+    Ok(worst)
+}
+
+/// Returns true if a content can be unpacked only from its start.
+async fn is_one_stream(
+    service: &Service,
+    datasource: DatasourceId,
+    target: &ScanTarget,
+) -> Result<bool, Failure> {
+    let length = pieces::SIGNATURE_BYTES;
+    let wanted = ContentQuery { content: target.content, length, ..ContentQuery::default() };
+    let start: Vec<Bytes> =
+        service.read_as_cluster(datasource, wanted).await?.try_collect().await?;
+    Ok(pieces::begins_stream(&start.concat()))
 }
 
 async fn scan_piece(

@@ -15,6 +15,11 @@ use tokio::time::{sleep, timeout};
 use super::limits;
 use crate::ports::{BodyError, ByteStream};
 
+/// The reason in the verdict on bytes that the scanner has not accepted.
+pub(super) const TOO_LONG: &str = "it is longer than the scanner's StreamMaxLength";
+/// The reason in the verdict on a file, or a packed member, that is too large for the scanner.
+pub(super) const TOO_LARGE: &str = "Heuristics.Limits.Exceeded.MaxFileSize";
+
 /// The reason why a scan has no verdict.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ScanFault {
@@ -128,7 +133,7 @@ fn verdict_of(answer: &str) -> Option<Verdict> {
         Some(name) => (VerdictKind::Infected, name),
         None if answer == "stream: OK" => (VerdictKind::Clean, ""),
         None if answer.starts_with("INSTREAM size limit exceeded") => {
-            (VerdictKind::Unscannable, "it is longer than the scanner's StreamMaxLength")
+            (VerdictKind::Unscannable, TOO_LONG)
         }
         None => return None,
     };

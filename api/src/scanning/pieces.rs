@@ -8,6 +8,24 @@ use skep_metadata::wire::meta::v1::ScannerSettings;
 
 use super::limits;
 
+/// The first bytes of gzip, bzip2, xz, zstd and 7z, whose later pieces cannot be unpacked.
+const STREAMS: [&[u8]; 5] =
+    [b"\x1f\x8b\x08", b"BZh", b"\xfd7zXZ\0", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf\x27\x1c"];
+/// The length of the longest of them.
+pub(super) const SIGNATURE_BYTES: u64 = 6;
+
+/// Returns true if a content with this start is compressed as a whole.
+pub(super) fn begins_stream(start: &[u8]) -> bool {
+    STREAMS.iter().any(|signature| start.starts_with(signature))
+}
+
+/// Cuts a piece into two that overlap, unless it is too short for that.
+pub(super) fn halves(piece: Range<u64>) -> Option<[Range<u64>; 2]> {
+    let (middle, shared) = (piece.start.midpoint(piece.end), limits::PIECE_OVERLAP_BYTES / 2);
+    (piece.end - piece.start > 2 * limits::PIECE_OVERLAP_BYTES)
+        .then(|| [piece.start..middle + shared, middle - shared..piece.end])
+}
+
 /// Returns true if a content of this size takes more than one piece.
 pub(super) fn is_large(settings: &ScannerSettings, size_bytes: u64) -> bool {
     size_bytes > piece_bytes(settings)

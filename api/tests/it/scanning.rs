@@ -159,6 +159,11 @@ async fn a_large_file_is_scanned_in_pieces_that_overlap() {
         let refusal = node.dav("GET", &format!("/dav/{path}"), &[], "").await;
         assert!(refusal.status == 403 && refusal.text().contains(FINDING), "at {offset}");
     }
+    node.write("common-files/packed", &["BZh", &clean].concat()).await;
+    let refusal = node.dav("GET", "/dav/common-files/packed", &[], "").await;
+    assert!(refusal.status == 403 && refusal.text().contains("compressed"), "{}", refusal.text());
+    // The scanner refuses pieces of this size, so they are halved.
+    node.set_scanner(json!({"MaxBytes": 4 * PIECE})).await;
     node.write("common-files/unread", &[&clean, MARKER].concat()).await;
     let worker = node.start_worker();
     node.wait_for_findings(4).await;
