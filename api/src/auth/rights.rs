@@ -260,7 +260,10 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         command.rights_index = clearance.index;
         command.rights_revision = if self.who.is_operator() { 0 } else { clearance.revision };
         command.reach = clearance.reach.map(Arc::unwrap_or_clone);
-        if past::names_version(command) || self.is_deleted_in_inner_bin() {
+        if past::names_version(command)
+            || self.is_deleted_in_inner_bin()
+            || self.empties_inner_bin(command)
+        {
             command.reach = self.with_past(view, command.reach.take())?;
         }
         Ok(())

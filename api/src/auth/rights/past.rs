@@ -39,6 +39,13 @@ impl<A: Action, S: Subject> Authorized<A, S> {
     pub(super) fn is_deleted_in_inner_bin(&self) -> bool {
         self.subject.as_place().is_some_and(|place| place.depth_in_inner_bin() > Some(0))
     }
+
+    /// Returns true if a command empties a recycle bin that may have moved.
+    pub(super) fn empties_inner_bin(&self, command: &Command) -> bool {
+        let Some(command::What::Tree(tree)) = &command.what else { return false };
+        matches!(tree.what, Some(tree_command::What::DeleteEntry(_) | tree_command::What::Batch(_)))
+            && self.subject.as_place().is_some_and(|place| place.depth_in_inner_bin() == Some(0))
+    }
 }
 
 /// Returns true if a command names an older version of a file by its id.

@@ -165,7 +165,16 @@ async fn an_editors_copy_has_the_restrictions_of_its_original() {
     office.close_to_bob("pay.txt").await;
     office.classify("tagged.txt", "secret").await;
     office.rule("read", "NodeMeta:class", "secret").await;
-    let copies = [".pay.txt.swp", ".pay.txt.swo", "%23pay.txt%23", "pay.txt%7E", "pay.txt.BAK"];
+    let copies = [
+        ".pay.txt.swp",
+        ".pay.txt.swo",
+        "%23pay.txt%23",
+        "pay.txt%7E",
+        "pay.txt.BAK",
+        "pay.txt.save",
+        ".pay.txt.kate-swp",
+        ".pay.txt.un%7E",
+    ];
     for (copy, address) in copies.iter().zip(["/dav", "/a/skep/files", "/io"].iter().cycle()) {
         office.change_at(address, "PUT", copy).await;
     }

@@ -11,7 +11,7 @@ use crate::harness::now_micros;
 /// The seeds of the quick run. They were chosen for the deliberate bugs that they catch.
 const FIXED_SEEDS: &[u64] = &[
     1, 2, 3, 4, 5, 6, 8, 9, 11, 16, 19, 20, 21, 23, 33, 80, 102, 117, 126, 135, 302, 802, 1141,
-    2419, 10_000, 10_001, 30_004, 20_004, 20_009, 40_001, 50_001, 60_032,
+    2419, 10_000, 10_001, 30_004, 20_004, 20_009, 40_001, 50_003, 60_032,
 ];
 
 pub(super) struct Settings {

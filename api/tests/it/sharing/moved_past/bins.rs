@@ -14,7 +14,8 @@ async fn expect_hidden(office: &Office, folder: &str) {
     let bin = format!("{folder}/recycle_bin");
     assert_eq!(office.node.names(&bob.token, &bin).await, ["later.txt"], "{bin}");
     for top in ["/dav", "/io", "/a/skep/files", "/a/tree/stat"] {
-        assert_eq!(office.send(bob, "GET", &format!("{top}/{bin}/secret.txt")).await.status, 404);
+        let answer = office.send(bob, "GET", &format!("{top}/{bin}/secret.txt")).await;
+        assert_eq!(answer.status, 404, "{top}");
     }
     for call in [
         format!("PROPFIND /dav/{bin}"),
@@ -29,11 +30,19 @@ async fn expect_hidden(office: &Office, folder: &str) {
         assert!(!answer.text().contains("secret"), "{call}: {}", answer.text());
     }
     let secret = format!("{bin}/secret.txt");
-    assert_eq!(move_as(office, bob, &secret, "common-files/out").await, 404);
+    assert_eq!(move_as(office, bob, &secret, "common-files/out").await, 404, "a move");
     let target = ("destination", "/dav/common-files/out");
-    assert_eq!(send(office, bob, &format!("COPY /dav/{secret}"), target).await.status, 404);
+    let copied = send(office, bob, &format!("COPY /dav/{secret}"), target).await;
+    assert_eq!(copied.status, 404, "a copy");
     let nodes = json!({"Nodes": [{"Path": secret}]});
-    assert_eq!(office.node.status_as(bob, "POST", "/a/tree/restore", nodes).await, 404);
+    assert_eq!(
+        office.node.status_as(bob, "POST", "/a/tree/restore", nodes).await,
+        404,
+        "a restore"
+    );
+    let emptying = json!({"Nodes": [{"Path": bin}], "RemovePermanently": true});
+    let emptied = office.node.status_as(bob, "POST", "/a/tree/delete", emptying).await;
+    assert_eq!(emptied, 403, "emptying {bin}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -66,6 +75,9 @@ async fn a_moved_folder_shows_its_bin_only_to_those_who_could_read_it() {
     assert_eq!(node.status_as(bob, "GET", &by_id, Value::Null).await, 404);
     assert_eq!(move_as(&office, bob, MOVED, "common-files/mine").await, 201);
     expect_hidden(&office, "common-files/mine").await;
+    let emptying =
+        json!({"Nodes": [{"Path": "common-files/mine/recycle_bin"}], "RemovePermanently": true});
+    node.call_as(ana, "POST", "/a/tree/delete", emptying).await;
     worker.stop().await;
     office.close().await;
 }

@@ -19,7 +19,7 @@ async fn comments(office: &Office, who: &Person, path: &str, new: Option<&str>) 
     if let Some(text) = new {
         let message = json!({"RoomUuid": uuid, "Message": text});
         send(&mut socket, &json!({"@type": "POST", "Message": message})).await;
-        assert_eq!(receive(&mut socket).await.expect("an echo")["Message"], text);
+        assert_eq!(receive(&mut socket).await.expect("an echo")["Message"], text, "the echo");
     }
     send(&mut socket, &json!({"@type": "HISTORY", "Room": room})).await;
     let mut texts = Vec::new();

@@ -62,7 +62,7 @@ impl Office {
             request["Job"] =
                 self.administer("POST", MOVE_ROUTE, request.clone()).await["Job"].take();
         }
-        assert_ne!(node.home_group(&ana.id), old_part);
+        assert_ne!(node.home_group(&ana.id), old_part, "the home has not moved");
     }
 
     /// Renews the sessions of Bob and the administrator, after the clock has skipped their end.
@@ -256,6 +256,30 @@ async fn a_hand_over_keeps_a_workspace_above_the_homes() {
     let choice = json!({"Heir": "bob", "KeepLinks": true});
     office.administer("POST", "/a/skep/user/ana/hand-over", choice).await;
     assert_eq!(office.stranger("GET", &link, "/dav/plan.txt").await.text(), "the plan");
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hand_over_to_another_part_keeps_the_versions_in_a_cell() {
+    let office = Office::spread().await;
+    let worker = office.node.start_worker();
+    let Office { node, ana, bob } = &office;
+    let mut heir = node.person("heir").await;
+    for number in 0..8 {
+        office.send(&heir, "MKCOL", "/dav/personal-files/own").await;
+        if node.home_group(&heir.id) == node.home_group(&ana.id) {
+            heir = node.person(&format!("heir{number}")).await;
+        }
+    }
+    assert_ne!(node.home_group(&heir.id), node.home_group(&ana.id));
+    let cell = office.cell(&[(&bob.id, "rw")]).await;
+    office.save(PLAN, "2").await;
+    office.save(PLAN, "3").await;
+    let before = office.versions_for_bob(&cell, "plan.txt").await;
+    assert!(before > 1);
+    office.administer("POST", "/a/skep/user/ana/hand-over", json!({"Heir": heir.login})).await;
+    assert_eq!(office.versions_for_bob(&cell, "plan.txt").await, before);
     worker.stop().await;
     office.close().await;
 }

@@ -8,7 +8,9 @@ use crate::wire::meta::v1::EntryKind;
 /// The endings that editors add to a file's name, or put in place of its extension.
 pub(crate) const BACKUP_ENDINGS: [&str; 4] = ["~", ".bak", ".old", "___jb_old___"];
 /// The endings under which editors write a file's next content.
-const DRAFT_ENDINGS: [&str; 2] = [".tmp", "___jb_tmp___"];
+const DRAFT_ENDINGS: [&str; 3] = [".tmp", "___jb_tmp___", ".save"];
+/// The endings of the hidden files in which editors keep a file's changes.
+const HIDDEN_ENDINGS: [&str; 6] = [".swp", ".swo", ".swn", ".swm", ".un~", ".kate-swp"];
 
 /// Returns the names of the files of which a new entry may be a copy.
 pub(crate) fn originals(name: &str, kind: EntryKind) -> Vec<&str> {
@@ -22,8 +24,8 @@ pub(crate) fn originals(name: &str, kind: EntryKind) -> Vec<&str> {
         // Emacs numbers its backups.
         let numbered = name.strip_suffix('~').and_then(|rest| rest.rsplit_once(".~"));
         found.extend(numbered.filter(|(_, it)| it.parse::<u32>().is_ok()).map(|it| it.0));
-        // Vim counts down from `.swp`, and adds no second dot in front of a hidden file.
-        if let Some((hidden, "p" | "o" | "n" | "m")) = name.rsplit_once(".sw")
+        // Vim adds no second dot in front of a hidden file.
+        if let Some(hidden) = HIDDEN_ENDINGS.iter().find_map(|end| name.strip_suffix(end))
             && let Some(plain) = hidden.strip_prefix('.')
         {
             found.extend([plain, hidden]);

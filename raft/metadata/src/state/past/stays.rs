@@ -112,7 +112,8 @@ impl Stay {
         let name = depth.checked_sub(1).and_then(|at| self.names.get(at));
         if name.is_some_and(|name| is_home_name(name)) {
             let Self { folders, names, .. } = place.with_rest(self, depth);
-            *self = Self { datasource: 0, folders, names, ..std::mem::take(self) };
+            // It keeps its datasource, which tells that its folders had other ids.
+            (self.folders, self.names) = (folders, names);
         }
     }
 

@@ -138,8 +138,9 @@ fn check_bins_below(
     verb: &str,
 ) -> Result<(), Stop> {
     let sight = transaction.sight();
-    let is_restricted =
-        sight.rows_without(needs).next().is_some() || sight.has_entry_rule_on(needs);
+    let is_restricted = sight.rows_without(needs).next().is_some()
+        || sight.has_entry_rule_on(needs)
+        || (located.is_folder() && sight.moved_past(located.entry)?.is_some());
     if !is_restricted || !located.is_folder() || is_detached(located) {
         return Ok(());
     }
