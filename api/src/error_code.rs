@@ -48,7 +48,7 @@ pub enum ErrorCode {
     Conflict,
     /// A folder would be moved or copied into itself.
     IntoItself,
-    /// A restore would put contents into a share that is younger than its instant.
+    /// A restore or undo could give contents new readers, as through a later share.
     IntoShares,
     /// The folder is not empty.
     NotEmpty,

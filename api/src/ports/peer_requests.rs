@@ -38,6 +38,8 @@ pub struct UploadReport {
     pub(crate) client: [u8; 32],
     pub(crate) user: Option<[u8; 16]>,
     pub(crate) whole_length: u64,
+    /// True if the attempt has not ended yet.
+    pub(crate) is_running: bool,
     /// True if the attempt no longer counts.
     pub(crate) is_settled: bool,
 }

@@ -10,25 +10,29 @@ const NAME_CHARS_MAX: usize = 64;
 /// Parts of the names that people try, each with the fields that do this in one call or another.
 const INTENTS: [(&str, &str); 13] = [
     ("refresh", "AutoRefresh"),
-    ("password", "CreatePassword Password"),
+    ("password", "CreatePassword Password ForcePassword"),
     ("maxdown downloadlimit downloads", "MaxDownloads"),
     ("start begin notbefore from", "AccessStart"),
     ("expir ttl lifetime valid until end duration days", "ExpiresAt AccessEnd expireDate"),
     ("disable enable active lock suspend", "locks"),
     (
-        "read writ edit download upload scope permission right",
+        "read writ edit delet download upload scope permission right",
         "Scopes Permissions Permission Actions DEFAULT_RIGHTS",
     ),
     ("path folder bucket prefix workspace", "Scopes RootNodes"),
     ("admin external guest", "profile"),
     ("quota", "QuotaBytes skep:quota_bytes QUOTA"),
-    ("user login member", "UserLogin user ACLs TargetUsers"),
+    ("user login member", "UserLogin Login user ACLs TargetUsers"),
     ("name title", "Label displayName"),
     ("id token", "TokenId Uuid"),
 ];
 
 /// The beginnings of names whose value `false` withholds something.
-const PERMISSIVE: &str = "can may allow enable active writ edit download upload admin public";
+const PERMISSIVE: &str = "can may allow enable active writ edit download upload admin public \
+                          delet remov share sharing creat modif chang renam move print view";
+
+/// The keys of `Attributes` that people expect to restrict something.
+const RESTRICTING: &str = "disabled enabled locked suspended blocked readonly";
 
 /// Returns the refusal of a field. It and the `known` ones are paths with dots between their names.
 pub(crate) fn unknown_field(path: &str, known: &[impl AsRef<str>]) -> Failure {
@@ -64,7 +68,7 @@ pub(crate) fn check_parameters(query: Option<&str>, known: &[&str]) -> Result<()
 pub(crate) fn check_attribute(name: &str, special: &[&str]) -> Result<(), Failure> {
     let sent = letters(name);
     let is_near = |key: &&str| strsim::osa_distance(&sent, &letters(key)) <= 1;
-    if special.iter().any(is_near) || matches!(sent.as_str(), "disabled" | "locked" | "readonly") {
+    if special.iter().any(is_near) || RESTRICTING.split(' ').any(|word| word == sent) {
         let known: Vec<String> = special.iter().map(|key| format!("Attributes.{key}")).collect();
         return Err(unknown_field(&format!("Attributes.{name}"), &known));
     }

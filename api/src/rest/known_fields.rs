@@ -67,6 +67,15 @@ impl RestRequest {
         self.json()
     }
 
+    /// Refuses a body in a call that reads none, and that could mistake whose access is to end.
+    pub(crate) fn check_no_body(&self) -> Result<(), Failure> {
+        if matches!(self.json_text().trim_ascii(), b"" | b"{}" | b"null") {
+            return Ok(());
+        }
+        let why = "this call reads no body; what it acts on must be in its path or its query";
+        Err(Failure::new(ErrorCode::BadRequest, why))
+    }
+
     /// Checks the body against the message with this name. It builds no tree, which would take many
     /// times the body's memory. A field that was put into the query is refused too.
     pub(crate) fn check_fields(&self, message: &str) -> Result<(), Failure> {

@@ -174,7 +174,7 @@ fn selection_of(nodes: &[SentNode]) -> Result<Vec<Selected>, Failure> {
 
 /// Converts Unix seconds to a stamp. Times from the year 10000 on are refused: the client has
 /// probably sent milliseconds, and the share would in effect never expire.
-fn stamp_of(field: &str, seconds: Option<i64>) -> Result<Option<u64>, Failure> {
+pub(super) fn stamp_of(field: &str, seconds: Option<i64>) -> Result<Option<u64>, Failure> {
     const YEAR_10000: u64 = 253_402_300_800;
     let Some(seconds) = seconds else { return Ok(None) };
     let seconds = u64::try_from(seconds).ok().filter(|seconds| *seconds < YEAR_10000);

@@ -150,15 +150,12 @@ pub(crate) async fn delete(
     delete, path = "/a/auth/tokens", tag = "tokens", operation_id = "delete_own_tokens",
     responses((status = 200, body = DoneResponse))
 )]
-pub(crate) async fn delete_all(
-    State(app): State<App>,
-    context: Context,
-    headers: HeaderMap,
-    uri: http::Uri,
-) -> RestResult {
-    let caller = app.caller(&headers, &context).await?;
-    check_parameters(uri.query(), &[])?;
-    caller.service().delete_own_tokens(caller.own()?, caller.context()).await?;
+pub(crate) async fn delete_all(State(_app): State<App>, request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let proof = caller.own()?;
+    check_parameters(request.uri.query(), &[])?;
+    request.check_no_body()?;
+    caller.service().delete_own_tokens(proof, caller.context()).await?;
     Ok(answer(DoneResponse { success: true, message: "all your tokens were revoked".to_owned() }))
 }
 
@@ -208,6 +205,7 @@ fn positive(sent: i64, field: &str) -> Result<Option<Duration>, Failure> {
 /// the token never expires.
 fn lifetime(expires_at: i64, now: u64) -> Result<Option<Duration>, Failure> {
     let Some(ends) = positive(expires_at, "ExpiresAt")? else { return Ok(None) };
+    super::sharing::stamp_of("ExpiresAt", Some(expires_at))?;
     let left = ends.checked_sub(Duration::from_secs(now)).filter(|left| !left.is_zero());
     left.map(Some)
         .ok_or_else(|| Failure::new(ErrorCode::BadRequest, "ExpiresAt: must be in the future"))
@@ -224,6 +222,7 @@ mod tests {
         assert_eq!(lifetime(0, 100), Ok(None));
         assert_eq!(lifetime(160, 100), Ok(Some(Duration::from_secs(60))));
         assert!(lifetime(100, 100).is_err());
+        assert!(lifetime(1_800_000_000_000, 100).is_err(), "these are milliseconds");
         assert!(lifetime(-1, 100).expect_err("refused").detail.starts_with("ExpiresAt"));
     }
 }

@@ -20,6 +20,8 @@ const PAUSE: Duration = Duration::from_millis(20);
 const TICK: Duration = Duration::from_millis(250);
 /// The age from which a running attempt is reported.
 const LONG_MICROS: u64 = 500_000;
+/// The time for which rclone may wait for a node that hangs. Its default is five minutes.
+const HANG_MICROS: u64 = 600_000_000;
 const PEER_WAIT: Duration = Duration::from_secs(2);
 const REPORTS_MAX: usize = 1_024;
 /// The length of the queue from which strangers' attempts are left out.
@@ -56,7 +58,8 @@ async fn send(app: App, node: NodeId, reports: Vec<UploadReport>) {
 }
 
 impl FailedUploads {
-    /// Notes the reports of a peer. Each counts as a failure that has just happened.
+    /// Notes the reports of a peer. Each counts as a failure that has just happened, or that will
+    /// happen when its client gives up on a silent peer.
     pub(crate) fn hear(&self, reports: Vec<UploadReport>, now: u64) {
         let mut table = self.table();
         for report in reports {
@@ -70,6 +73,7 @@ impl FailedUploads {
                 continue;
             }
             let id = known.unwrap_or_else(|| table.new_id(report.path_hash, now));
+            let may_hang = report.is_running && report.whole_length == 0;
             let record = AttemptRecord {
                 tag: report.tag,
                 client: report.client,
@@ -77,7 +81,7 @@ impl FailedUploads {
                 whole_length: report.whole_length,
                 cause: Some("on another node"),
                 began_at: now,
-                ended_at: Some(now),
+                ended_at: Some(if may_hang { now + HANG_MICROS } else { now }),
                 reported_at: Some(now),
             };
             table.records.insert(id, record);
@@ -133,6 +137,7 @@ fn report_of(id: AttemptId, record: &AttemptRecord) -> UploadReport {
         client: record.client,
         user: record.user.map(|user| user.0),
         whole_length: record.whole_length,
+        is_running: record.ended_at.is_none(),
         is_settled: false,
     }
 }

@@ -93,7 +93,9 @@ pub(super) async fn end_others(uri: Uri, request: RestRequest) -> RestResult {
             "the sessions have ended; personal tokens stay until the upgrade is finished"
         }));
     }
-    caller.service().end_sessions(caller.own()?, caller.view(), None, caller.context()).await?;
+    let proof = caller.own()?;
+    request.check_no_body()?;
+    caller.service().end_sessions(proof, caller.view(), None, caller.context()).await?;
     Ok(done("the sessions have ended"))
 }
 

@@ -355,10 +355,7 @@ impl Service {
                     to: Some(to.subject().entry()),
                     overwrite: *overwrite,
                     condition: condition.clone(),
-                    target_condition: target_folder.map(|folder| Precondition {
-                        within: vec![id_bytes(folder.0)],
-                        ..Precondition::default()
-                    }),
+                    target_condition: target_folder.map(within),
                     recycle_root: bin_root(to.subject()).filter(|_| *overwrite),
                     recycle_note_json: note_of_place(to.subject()),
                     bin: id_bytes(self.draw_entry().0),
@@ -391,6 +388,10 @@ impl Service {
             }
         }
     }
+}
+
+fn within(folder: EntryId) -> Precondition {
+    Precondition { within: vec![id_bytes(folder.0)], ..Precondition::default() }
 }
 
 /// Proposes the steps with pinned moves if possible, and again without if a pin may have failed.

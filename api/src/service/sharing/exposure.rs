@@ -1,6 +1,6 @@
 //! Tells those who may write to a file or folder that people without an account can read it.
 //!
-//! Invariant: the answer is one yes or no, whoever made the link and whatever its visibility. It is
+//! Invariant: the answer is one yes or no, whatever the maker and the visibility of the link. It is
 //! no for an entry that is missing or hidden, and for a caller who may not write there.
 
 use skep_metadata::state::rights::{bits, rights_at};

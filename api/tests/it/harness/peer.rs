@@ -35,6 +35,11 @@ impl PeerGateway {
         self.router.clone().oneshot(request).await.expect("the routes answer").status()
     }
 
+    /// Ends its reports, while its requests stay open.
+    pub(crate) fn fall_silent(&self) {
+        self.stop.cancel();
+    }
+
     pub(crate) async fn stop(self) {
         self.stop.cancel();
         self.reporter.await.expect("the task ends");

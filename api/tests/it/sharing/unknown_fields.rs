@@ -14,6 +14,7 @@ POST /a/auth/token/personal AutoRefreshWindow 60 AutoRefresh
 POST /a/auth/token/personal UserUuid "sesame" UserLogin
 POST /a/auth/token/s3 Scope ["sesame"] Scopes
 POST /a/auth/token/s3 CanWrite false Scopes
+POST /a/auth/token/personal Delete false Scopes
 POST /a/auth/token/document Ptah "sesame" Path
 POST /a/auth/token/revoke Id "sesame" TokenId
 PUT /a/user/guest Disabled true Attributes.locks
@@ -32,6 +33,8 @@ PUT /a/skep/grant ReadOnly true Permission
 PUT /a/workspace/common-files ReadOnly true Attributes.DEFAULT_RIGHTS
 PUT /a/user-meta/namespace namespaces ["sesame"] Namespaces
 PUT /a/skep/share/rules ForcePasword true ForcePassword
+PUT /a/skep/share/rules RequirePassword true ForcePassword
+PUT /a/skep/grant UserLogin "bob" Login
 POST /a/frontend/session logout true Logout"#;
 
 /// Returns a body with one more field, whose path has dots between its names.
@@ -66,6 +69,14 @@ async fn an_unknown_field_is_refused_with_the_one_that_was_meant() {
     let sent = json!({"Attributes": r#"{"quota": 1}"#});
     refused("PUT", "/a/workspace/common-files", sent, "Attributes.quota", "Attributes.QUOTA").await;
     refused("DELETE", "/a/skep/sessions?login=bob", Value::Null, "login", "user").await;
+    for route in ["/a/skep/sessions", "/a/auth/tokens"] {
+        let named = json!({"user": "bob"});
+        assert_eq!(
+            office.node.status_as(&office.ana, "DELETE", route, named).await,
+            400,
+            "{route}"
+        );
+    }
     refused("DELETE", "/a/user/bob?hair=ana", Value::Null, "hair", "heir").await;
     let too_deep = (0..200).fold(json!(1), |inner, _| json!([inner]));
     for (method, url, sent) in [

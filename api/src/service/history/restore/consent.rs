@@ -11,7 +11,7 @@ use crate::service::objects::buckets;
 use crate::service::paths::place::Place;
 
 const LATER_SHARE: &str = "put contents into a cell, link or public bucket that was created or \
-                           opened further after that time, and its users may never have seen them";
+                           changed after that time, and its users may never have seen them";
 
 /// Fails if the latest plan needs a consent that the request lacks.
 pub(super) fn check(

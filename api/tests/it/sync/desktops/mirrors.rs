@@ -81,12 +81,23 @@ async fn rclone_deletes_nothing_after_a_failed_upload_on_any_node() {
     assert_eq!(peer.send(request("PUT", &ana.token, failed, vec![0; 20_000].into())).await, 507);
     node.eventually("the report of a failure", async || is_refused(failed).await).await;
 
-    // If the peer dies with this upload, it has no chance to report the failure.
-    let running = "/dav/common-files/h";
-    let silent = Body::from_stream(stream::pending::<std::io::Result<Vec<u8>>>());
+    // If the peer dies or hangs with these uploads, it has no chance to report their failure.
+    let [hanging, running] = ["/dav/common-files/h", "/dav/common-files/i"];
+    let upload = |path| {
+        let silent = Body::from_stream(stream::pending::<std::io::Result<Vec<u8>>>());
+        peer.send(request("PUT", &ana.token, path, silent))
+    };
+    let deletions = async {
+        node.eventually("the report of an upload", async || is_refused(running).await).await;
+        peer.fall_silent();
+        node.skip_seconds(310).await;
+        assert!(is_refused(hanging).await, "rclone waits for five minutes");
+    };
     tokio::select! {
-        status = peer.send(request("PUT", &ana.token, running, silent)) => panic!("{status}"),
-        () = node.eventually("the report of an upload", async || is_refused(running).await) => {}
+        biased;
+        status = upload(hanging) => panic!("{status}"),
+        status = upload(running) => panic!("{status}"),
+        () = deletions => {}
     }
     peer.stop().await;
     node.stop().await;

@@ -88,7 +88,12 @@ pub(super) fn token(names: &Names<'_>, _: &TokenKey, token: &TokenRecord) -> Sta
         return Ok(Facts::default());
     }
     let kind = if token.s3_access_key.is_empty() { "token" } else { "key for S3" };
-    let mut terms = vec![format!("\"{}\"", token.label)];
+    let label = if token.label.is_empty() {
+        "without a label".to_owned()
+    } else {
+        format!("\"{}\"", token.label)
+    };
+    let mut terms = vec![label];
     terms.extend(token.scopes.iter().map(|scope| format!("only {scope}")));
     terms.extend((token.expires_at != 0).then(|| format!("until {}", time(token.expires_at))));
     terms.extend((token.auto_refresh_seconds != 0).then(|| "renewed by each use".to_owned()));
