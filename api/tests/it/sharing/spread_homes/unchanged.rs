@@ -278,8 +278,17 @@ async fn a_hand_over_to_another_part_keeps_the_versions_in_a_cell() {
     office.save(PLAN, "3").await;
     let before = office.versions_for_bob(&cell, "plan.txt").await;
     assert!(before > 1);
+    for text in ["1", "2"] {
+        office.save(&format!("{PLANS}/left.txt"), text).await;
+    }
+    office.move_entry(ana, &format!("{PLANS}/left.txt"), "common-files/left.txt").await;
     office.administer("POST", "/a/skep/user/ana/hand-over", json!({"Heir": heir.login})).await;
     assert_eq!(office.versions_for_bob(&cell, "plan.txt").await, before);
+    let wanted = json!({"NodePaths": ["common-files/left.txt"], "Versions": true});
+    for (reader, count) in [(bob, 2), (&node.person("carl").await, 1)] {
+        let found = node.call_as(reader, "POST", "/a/tree/stats", wanted.clone()).await;
+        assert_eq!(column(&found["Nodes"], "/Etag").len(), count, "{}", reader.login);
+    }
     worker.stop().await;
     office.close().await;
 }

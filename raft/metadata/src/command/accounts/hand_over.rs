@@ -9,6 +9,7 @@ use skep_placement::ids::RecordId;
 use super::{owned, user};
 use crate::command::access::{grant, rights_revision, workspace};
 use crate::keys::{GrantByWorkspaceKey, GrantKey, OwnedKey, OwnedKind, WorkspaceKey};
+use crate::level::Level;
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, people, read};
@@ -175,7 +176,10 @@ fn follow_home(
     id::<RecordId>(&home.from_root, "id of the heir's folder")?;
     let (_, parent) = workspace::existing(transaction, &home.workspace)?;
     if parent.roots.iter().all(|common| common.entry != root.from_root) {
-        root.from_root.clone_from(&home.from_root);
+        let former = std::mem::replace(&mut root.from_root, home.from_root.clone());
+        if transaction.level() >= Level::FIVE {
+            root.former_homes.push(former);
+        }
     }
     Ok(())
 }

@@ -40,10 +40,16 @@ pub fn past_roots(
                 datasources.push(0);
             }
             let home = if root.folder_per_user { who.user.to_string() } else { String::new() };
-            let reach = Some(layers.reach);
-            let root = PastRoot { datasources, entry: root.entry.clone(), home, reach };
-            bytes += root.encoded_len();
-            readable.roots.push(root);
+            let past = PastRoot { datasources, entry: root.entry.clone(), home, reach: None };
+            // What has left a share before a hand-over was in the home of its former owner.
+            for owner_home in root.former_homes.iter().chain([&root.from_root]) {
+                let mut reach = layers.reach.clone();
+                let bound = reach.layers.iter_mut().filter(|it| it.within == root.from_root);
+                bound.for_each(|layer| layer.within.clone_from(owner_home));
+                let root = PastRoot { reach: Some(reach), ..past.clone() };
+                bytes += root.encoded_len();
+                readable.roots.push(root);
+            }
         }
     }
     Ok(readable)
