@@ -43,8 +43,8 @@ const ATTRIBUTES: [(&str, &[&str]); 2] = [
     ("skepPutWorkspaceRequest", &["DEFAULT_RIGHTS", "QUOTA"]),
 ];
 
-/// The fields that a call reads only to refuse them. They are never suggested.
-const REFUSED: [&str; 2] = ["AutoRefreshWindow", "UserUuid"];
+/// The fields that a call reads only to refuse them, or that do not do what people would expect.
+const NEVER_SUGGESTED: [&str; 3] = ["AutoRefreshWindow", "UserUuid", "Policies.Locked"];
 
 /// The schemas by name. Those in [`UNREAD`] list their unread fields under `unread`.
 static SCHEMAS: LazyLock<Value> = LazyLock::new(|| {
@@ -93,7 +93,7 @@ impl RestRequest {
         let mut known = paths_in(schema);
         let keys = ATTRIBUTES.iter().filter(|(of, _)| *of == message).flat_map(|(_, keys)| *keys);
         known.extend(keys.map(|key| format!("Attributes.{key}")));
-        known.retain(|path| !REFUSED.contains(&path.as_str()));
+        known.retain(|path| !NEVER_SUGGESTED.contains(&path.as_str()));
         // Of several fields with one name, the first is suggested.
         let parent = path.rsplit_once('.').map_or("", |(parent, _)| parent);
         known.sort_by_key(|it| it.rsplit_once('.').map_or("", |(parent, _)| parent) != parent);

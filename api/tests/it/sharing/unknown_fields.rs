@@ -19,6 +19,7 @@ POST /a/auth/token/document Ptah "sesame" Path
 POST /a/auth/token/revoke Id "sesame" TokenId
 PUT /a/user/guest Disabled true Attributes.locks
 PUT /a/user/guest Enabled false Attributes.locks
+PUT /a/user/guest Locked true Attributes.locks
 PUT /a/user/bob IsAdmin false Attributes.profile
 PUT /a/user/roles/bob Role ["sesame"] Roles
 PUT /a/role/ROOT_GROUP keepApart true KeepApart
