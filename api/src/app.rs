@@ -102,7 +102,7 @@ impl Default for AppOptions {
             proofs_bytes: limits::PROOFS_BYTES,
             bodies_bytes: limits::BODIES_BYTES,
             held_bytes: limits::HELD_BYTES + limits::BODIES_BYTES,
-            metrics_public: true,
+            metrics_public: false,
             feeds_max: limits::FEEDS_OPEN,
         }
     }

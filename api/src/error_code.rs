@@ -331,6 +331,8 @@ pub struct Failure {
     pub(crate) scan: Option<ScanRefusal>,
     /// True if that marker is called `null`.
     pub(crate) is_null_marker: bool,
+    /// True if the server is busy only for this account, which asks for more than its share.
+    pub(crate) is_over_share: bool,
 }
 
 /// The reason why virus scanning keeps a content from its reader.
@@ -378,6 +380,7 @@ impl Failure {
             marker: 0,
             scan: None,
             is_null_marker: false,
+            is_over_share: false,
         }
     }
 
@@ -424,6 +427,11 @@ impl Failure {
             ErrorCode::NotFound,
             format!("{place}: it does not exist, or you are not allowed to see it"),
         )
+    }
+
+    /// Returns true if monitoring counts the request as failed: after a fault, or an overload.
+    pub(crate) fn counts_as_failed(&self) -> bool {
+        self.is_fault() || (self.code == ErrorCode::TooBusy && !self.is_over_share)
     }
 
     /// Returns true if the server is at fault, in which case the failure should be logged.

@@ -6,6 +6,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use http::StatusCode;
 use metrics::{
     Counter, Histogram, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge,
     histogram,
@@ -31,7 +32,10 @@ const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
 /// Registers the help text of every metric. The node calls this once.
 pub fn describe() {
-    describe_counter!(REQUESTS, "Requests served, by interface and status class.");
+    describe_counter!(
+        REQUESTS,
+        "Requests served, by interface and outcome. 5xx means that the server failed."
+    );
     describe_histogram!(
         REQUEST_SECONDS,
         Unit::Seconds,
@@ -61,11 +65,11 @@ pub enum Interface {
     Rest,
     /// WebDAV under `/dav`.
     Dav,
-    /// The web UI.
+    /// The web UI, links, the office editor, and all paths that no other interface has.
     Web,
     /// The event WebSocket under `/ws`.
     Socket,
-    /// Everything else, such as health checks, metrics and the OpenAPI document.
+    /// Health checks, metrics and the OpenAPI document.
     Other,
     /// S3, which is recognised by its signature.
     S3,
@@ -79,12 +83,12 @@ impl Interface {
     #[must_use]
     pub fn of_path(path: &str) -> Self {
         match path.as_bytes().split(|byte| *byte == b'/').nth(1) {
-            Some(b"a") => Self::Rest,
+            Some(b"a" | b"n") => Self::Rest,
             Some(b"dav" | b"remote.php") => Self::Dav,
-            Some(b"" | b"web") => Self::Web,
             Some(b"io") => Self::S3,
             Some(b"ws") => Self::Socket,
-            _ => Self::Other,
+            Some(b"healthz" | b"readyz" | b"minio" | b"metrics" | b"openapi.json") => Self::Other,
+            _ => Self::Web,
         }
     }
 
@@ -100,18 +104,22 @@ impl Interface {
     }
 }
 
-/// Records the status and latency of a request.
-pub(crate) fn request(interface: Interface, status: u16, took: Duration) {
+/// Counts a request under the class of `status`.
+pub(crate) fn request(interface: Interface, status: StatusCode) {
     static COUNTS: [[OnceLock<Counter>; STATUS_CLASSES.len()]; Interface::COUNT] =
         [const { [const { OnceLock::new() }; STATUS_CLASSES.len()] }; _];
-    static TIMES: [OnceLock<Histogram>; Interface::COUNT] = [const { OnceLock::new() }; _];
-    let class = usize::from(status / 100).clamp(1, STATUS_CLASSES.len()) - 1;
+    let class = usize::from(status.as_u16() / 100).clamp(1, STATUS_CLASSES.len()) - 1;
     let (face, status) = (interface.label(), STATUS_CLASSES[class]);
     COUNTS[interface as usize][class]
         .get_or_init(|| counter!(REQUESTS, "face" => face, "status" => status))
         .increment(1);
+}
+
+/// Records the time until the headers of a response.
+pub(crate) fn answered_after(interface: Interface, took: Duration) {
+    static TIMES: [OnceLock<Histogram>; Interface::COUNT] = [const { OnceLock::new() }; _];
     TIMES[interface as usize]
-        .get_or_init(|| histogram!(REQUEST_SECONDS, "face" => face))
+        .get_or_init(|| histogram!(REQUEST_SECONDS, "face" => interface.label()))
         .record(took.as_secs_f64());
 }
 
@@ -215,6 +223,8 @@ mod tests {
             ("/", Interface::Web),
             ("/web/browse/x", Interface::Web),
             ("/ws/event", Interface::Socket),
+            ("/public/x", Interface::Web),
+            ("/readyz", Interface::Other),
             ("/metrics", Interface::Other),
         ] {
             assert_eq!(Interface::of_path(path), interface, "{path}");

@@ -93,6 +93,14 @@ pub enum BodyError {
     Unreadable(String),
 }
 
+impl BodyError {
+    /// Ends a response early, and keeps whether the server is at fault.
+    pub(crate) fn after(failure: &Failure) -> Self {
+        let why = failure.to_string();
+        if failure.counts_as_failed() { Self::Unreadable(why) } else { Self::Broken(why) }
+    }
+}
+
 /// The parameters of [`ChunkIo::write`].
 #[derive(Clone, Debug)]
 pub struct ContentWriteRequest {

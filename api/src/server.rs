@@ -44,6 +44,7 @@ mod long_location;
 mod middleware;
 mod old_level;
 mod operator;
+mod outcome;
 mod peers;
 mod pooled_request;
 mod protocols;

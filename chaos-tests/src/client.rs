@@ -183,14 +183,21 @@ impl Client {
         Ok((status, answer.text().await.map_err(|error| error.to_string())?))
     }
 
-    /// Fetches `/metrics` in the Prometheus text format.
+    /// Fetches `/metrics` in the Prometheus text format. It signs in only if it must.
     ///
     /// # Errors
     /// Fails if the node does not respond.
     pub async fn metrics(&self) -> Result<String, String> {
         // Wait for the node's cached response to expire.
         tokio::time::sleep(METRICS_SHARED).await;
-        Ok(self.open("/metrics").await?.1)
+        // A sign-in needs a quorum, and changes some counters.
+        let (status, text) = self.open("/metrics").await?;
+        if status.is_success() {
+            return Ok(text);
+        }
+        let answer = self.request(Method::GET, "/metrics").send().await;
+        let answer = answer.and_then(reqwest::Response::error_for_status);
+        answer.map_err(|error| error.to_string())?.text().await.map_err(|error| error.to_string())
     }
 
     /// Returns a counter's value, summed over all labels.

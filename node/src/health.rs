@@ -7,6 +7,7 @@ pub(crate) mod groups;
 pub(crate) mod listener;
 pub(crate) mod names;
 mod process;
+pub(crate) mod reported_status;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +29,7 @@ use crate::status::StatusSource;
 use crate::telemetry::{Metrics, number};
 use crate::tls::api::ServedCertificate;
 use groups::LocalGroups;
+use reported_status::ReportedStatus;
 
 /// Answers scrapes.
 #[derive(Debug)]
@@ -35,6 +37,7 @@ pub(crate) struct MetricsSource {
     pub(crate) recorded: Metrics,
     pub(crate) https: Option<Arc<ServedCertificate>>,
     pub(crate) scrub_period: Duration,
+    pub(crate) reported: ReportedStatus,
 }
 
 impl MetricsSource {
@@ -52,6 +55,7 @@ impl MetricsSource {
             record_hardware(status);
             record_pools(status);
             groups.record();
+            self.reported.record();
         });
         [self.recorded.render(), recorder.handle().render(), process::render()].concat()
     }

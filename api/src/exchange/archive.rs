@@ -225,7 +225,7 @@ impl Archive {
                 Ok(piece) => Ok(piece.map(|piece| (piece, zip))),
                 Err(failure) => {
                     crate::exchange::wire::log(&failure);
-                    Err(BodyError::Broken(failure.to_string()))
+                    Err(BodyError::after(&failure))
                 }
             }
         });

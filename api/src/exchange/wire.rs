@@ -23,6 +23,7 @@ use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::limits;
+use crate::metrics::{self, Interface};
 use crate::ports::ByteStream;
 use crate::request::body::{BodyBuffer, BodyProgress, Leftover, streamed};
 use crate::request::context::RequestContext;
@@ -210,6 +211,14 @@ impl IntoResponse for RestFailure {
         }
         response.extensions_mut().insert(Refused(failure));
         response
+    }
+}
+
+/// Logs and counts a failure that a REST stream reports in its own format, after its status of 200.
+pub(crate) fn log_in_stream(failure: &Failure) {
+    log(failure);
+    if failure.counts_as_failed() {
+        metrics::request(Interface::Rest, failure.code.rest_status());
     }
 }
 

@@ -13,8 +13,10 @@ use crate::error_code::{ErrorCode, Failure};
 
 /// Names the account of the current request, unless it has too many requests in flight.
 pub(crate) async fn admit(account: RecordId) -> Result<(), Failure> {
-    fair_share::admit(account)
-        .map_err(|refusal| Failure::new(ErrorCode::TooBusy, refusal.to_string()))?;
+    fair_share::admit(account).map_err(|refusal| Failure {
+        is_over_share: true,
+        ..Failure::new(ErrorCode::TooBusy, refusal.to_string())
+    })?;
     fair_share::wait_for_turn().await;
     Ok(())
 }

@@ -392,7 +392,7 @@ impl BulkStream {
         let nodes = self.results.next().await.and_then(|nodes| Ok((joined(&nodes)?, nodes.len())));
         let (text, count) = nodes.map_err(|failure| {
             crate::exchange::wire::log(&failure);
-            BodyError::Broken(failure.to_string())
+            BodyError::after(&failure)
         })?;
         if count > 0 {
             let text = if self.written { [&b","[..], &text].concat() } else { text };

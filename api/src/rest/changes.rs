@@ -26,7 +26,7 @@ use crate::app::App;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
-use crate::exchange::wire::{Context, RestResult, answer, log, seconds};
+use crate::exchange::wire::{Context, RestResult, answer, log, log_in_stream, seconds};
 use crate::limits;
 use crate::service::history::feed::{FeedEvent, FeedEventKind, FeedPoll, FeedPosition, Follower};
 use crate::service::paths::place::Place;
@@ -248,7 +248,7 @@ async fn next_events(open: &mut EventStream) -> (Vec<String>, bool) {
             (vec![event("anew", &position, &retention_error(&position).1)], true)
         }
         Err(failure) => {
-            log(&failure);
+            log_in_stream(&failure);
             (
                 vec![event(
                     "failed",

@@ -352,21 +352,23 @@ impl SearchIndex {
         Ok(text.filter(|_| indexed == Some(version)).map(str::to_owned))
     }
 
-    /// Returns the accounts with files whose text should be read now.
+    /// Returns the accounts with files whose text should be read now, and the number of files.
     pub(super) fn waiting_accounts(
         &self,
         now_micros: u64,
-    ) -> tantivy::Result<BTreeSet<TextAccount>> {
+    ) -> tantivy::Result<(BTreeSet<TextAccount>, usize)> {
+        let mut files = 0;
         let (searcher, mut waiting) = (self.reader.searcher(), BTreeSet::new());
         for (number, segment) in (0..).zip(searcher.segment_readers()) {
             SegmentSearch { fields: self, segment, number }.for_each_unread(
                 now_micros,
                 |account, _| {
                     waiting.insert(account);
+                    files += 1;
                 },
             )?;
         }
-        Ok(waiting)
+        Ok((waiting, files))
     }
 
     /// Returns files of one account whose text should be read now, smallest first.

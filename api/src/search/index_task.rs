@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use skep_placement::ids::DatasourceId;
-use skep_raft::workers::WorkerName;
+use skep_raft::workers::{QueuePart, WorkerName};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -87,6 +87,7 @@ impl IndexTask {
         let mut follower = FeedFollower::new(self.clone(), Arc::clone(&index))?;
         let mut requested = self.group.requested.subscribe();
         let (mut reading, mut texts) = (TextReading::new(), Vec::new());
+        let mut unread = self.service.metadata().worker(WorkerName::Search).queue_part(0);
         while self.group.files.borrow().is_some() {
             let round = *requested.borrow_and_update();
             let applied = self.service.metadata().watch_applied(self.datasource.into());
@@ -104,7 +105,7 @@ impl IndexTask {
             };
             let mut has_all_texts = false;
             if has_read_feed && reading.is_empty() {
-                has_all_texts = self.read_texts(&index, &mut reading).await?;
+                has_all_texts = self.read_texts(&index, &mut reading, &mut unread).await?;
             } else if reading.is_empty() {
                 self.search.texts.offer(self.datasource, BTreeSet::new());
             }
@@ -150,9 +151,11 @@ impl IndexTask {
         &self,
         index: &Arc<SearchIndex>,
         reading: &mut TextReading,
+        queued: &mut QueuePart,
     ) -> tantivy::Result<bool> {
         let (all, now) = (Arc::clone(index), self.service.now_micros());
-        let mut waiting = on_blocking_thread(move || all.waiting_accounts(now)).await?;
+        let (mut waiting, files) = on_blocking_thread(move || all.waiting_accounts(now)).await?;
+        queued.set(files);
         let has_all_texts = waiting.is_empty();
         if !has_all_texts && self.room().await != IndexRoom::NamesAndTexts {
             let worker = self.service.metadata().worker(WorkerName::Search);

@@ -23,7 +23,7 @@ use super::random_stock::RandomStock;
 use super::request_span::SpanFields;
 use super::responder::{RequestSource, Responder};
 use super::routing::{Routes, state_length};
-use super::{early_body, health, long_location, old_level, response_budget};
+use super::{early_body, health, long_location, old_level, outcome, response_budget};
 use crate::app::failed_uploads::UploadAttempt;
 use crate::app::refusals::Refused;
 use crate::app::{App, remote_or_unspecified};
@@ -131,9 +131,8 @@ impl Middleware {
             };
             let (status, took) = (response.status().as_u16(), started.elapsed());
             log_answer(&self.allowance, status, took);
-            metrics::request(interface, status, took);
-            protocol.inspect(|protocol| count_response(protocol, &response));
-            response
+            metrics::answered_after(interface, took);
+            outcome::count(interface, protocol, response)
         };
         let mut response = Arc::clone(&fields).around(answer).await;
         if context.is_signed_in() {
@@ -235,16 +234,6 @@ fn log_answer(allowance: &LogAllowance, status: u16, took: Duration) {
         None => tracing::debug!(status, took_ms, "answered"),
         Some(0) => tracing::info!(status, took_ms, "answered"),
         Some(omitted_before) => tracing::info!(status, took_ms, omitted_before, "answered"),
-    }
-}
-
-fn count_response(protocol: &ProtocolMeter, response: &Response) {
-    protocol.answered();
-    if response.status().is_server_error() {
-        match response.extensions().get() {
-            Some(Refused(failure)) => protocol.failed(failure),
-            None => protocol.failed(response.status()),
-        }
     }
 }
 

@@ -291,7 +291,8 @@ async fn health_metrics_documents_and_unknown_paths_answer() {
         assert_eq!(get(&format!("/minio/health/{probe}")).await.status, 200, "{probe}");
     }
     assert_eq!(get("/minio/health/cluster?maintenance=true").await.status, 412);
-    assert!(get("/metrics").await.text().contains("# HELP"));
+    assert_eq!(get("/metrics").await.status, 401);
+    assert!(node.dav("GET", "/metrics", &[], "").await.text().contains("# HELP"));
     assert!(get("/openapi.json").await.json()["paths"]["/a/tree/stats"].is_object());
     assert!(
         get("/a/config/discovery").await.json()["Endpoints"]["rest"]

@@ -120,10 +120,10 @@ pub(super) const SECTIONS: &[Section] = &[
             ),
             optional(
                 "metrics_public",
-                "true",
-                "Serve /metrics without authentication. If false, only administrators can read \
-                 it.\n\
-                 The default is false if metrics.listen is set.",
+                "false",
+                "Serve /metrics on this port without authentication. If false, only \
+                 administrators can\n\
+                 read it here. Give Prometheus metrics.listen instead.",
             ),
         ],
     },

@@ -23,7 +23,7 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults>
     let unreadable = !source.faults.is_empty() && source.values.is_empty();
     let node = node(&mut source);
     let metrics_listen = source.parsed("metrics.listen", socket);
-    let api = api(&mut source, metrics_listen);
+    let api = api(&mut source);
     let rpc = rpc(&mut source);
     let devices = devices(&mut source);
     let raft = raft(&mut source);
@@ -76,7 +76,7 @@ fn node(source: &mut Source) -> Option<NodeConfig> {
     })
 }
 
-fn api(source: &mut Source, metrics_listen: Option<SocketAddr>) -> Option<ApiConfig> {
+fn api(source: &mut Source) -> Option<ApiConfig> {
     let listen = source.required("api.listen", socket);
     let advertise = source.parsed("api.advertise", host_port);
     let certificate_file = source.path("api.tls_certificate_file");
@@ -85,7 +85,7 @@ fn api(source: &mut Source, metrics_listen: Option<SocketAddr>) -> Option<ApiCon
     let public_url = source.parsed("api.public_url", web_url);
     let trusted_proxies = source.list("api.trusted_proxies", network);
     let cors_origins = source.list("api.cors_origins", web_origin);
-    let metrics_public = source.flag("api.metrics_public", metrics_listen.is_none());
+    let metrics_public = source.flag("api.metrics_public", false);
     for (key, file) in
         [("api.tls_certificate_file", &certificate_file), ("api.tls_key_file", &key_file)]
     {
@@ -469,15 +469,15 @@ mod tests {
     #[test]
     fn public_url_and_metrics_access_are_configurable() {
         let default = load_text(&example(), &Overrides::default()).unwrap().api;
-        assert_eq!((default.public_url, default.metrics_public), (None, true));
+        assert_eq!((default.public_url, default.metrics_public), (None, false));
         let set = |url: &str| Overrides {
-            flags: pairs(&[("api.public_url", url), ("api.metrics_public", "false")]),
+            flags: pairs(&[("api.public_url", url), ("api.metrics_public", "true")]),
             ..Overrides::default()
         };
         let api = load_text(&example(), &set("https://files.example.org/")).unwrap().api;
         assert_eq!(
             (api.public_url.as_deref(), api.metrics_public),
-            (Some("https://files.example.org"), false)
+            (Some("https://files.example.org"), true)
         );
         for wrong in [
             "files.example.org",

@@ -75,7 +75,8 @@ impl NodePlan {
             quoted(&self.master_key_file),
         );
         text += &format!(
-            "[api]\nlisten = \"127.0.0.1:{}\"\n\n[rpc]\nlisten = \"127.0.0.1:{}\"\n\n",
+            "[api]\nlisten = \"127.0.0.1:{}\"\nmetrics_public = true\n\n\
+             [rpc]\nlisten = \"127.0.0.1:{}\"\n\n",
             self.api_port, self.rpc_port
         );
         for device in &self.devices {

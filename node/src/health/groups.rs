@@ -78,6 +78,7 @@ impl<'a> LocalGroups<'a> {
             let (queued, unreadable) =
                 (totals.repair_queue + totals.silent_chunks, totals.unreadable_chunks);
             gauge!(names::GROUP_REPAIR_QUEUE, "group" => id.clone()).set(number(queued));
+            gauge!(names::GROUP_ENTRIES, "group" => id.clone()).set(number(totals.entries));
             gauge!(names::GROUP_UNREADABLE, "group" => id.clone()).set(number(unreadable));
         }
         gauge!(names::GROUP_HAS_LEADER, "group" => id.clone()).set(f64::from(has_leader));

@@ -18,6 +18,10 @@ pub(super) const GROUP_HAS_LEADER: &str = "skep_group_has_leader";
 pub(super) const GROUP_REDUNDANT: &str = "skep_group_full_redundancy";
 pub(super) const GROUP_REPAIR_QUEUE: &str = "skep_group_repair_queue_chunks";
 pub(super) const GROUP_UNREADABLE: &str = "skep_group_unreadable_chunks";
+pub(super) const GROUP_ENTRIES: &str = "skep_group_entries";
+pub(super) const STATUS_AGE: &str = "skep_status_age_seconds";
+pub(super) const STATUS_WARNINGS: &str = "skep_status_warnings";
+pub(super) const STATUS_CAN_FAIL: &str = "skep_status_can_fail";
 pub(super) const SCRUB_AGE: &str = "skep_scrub_age_seconds";
 pub(super) const SCRUB_PERIOD: &str = "skep_scrub_period_seconds";
 
@@ -54,6 +58,13 @@ pub(crate) fn describe() {
     );
     describe_gauge!(GROUP_REPAIR_QUEUE, "Chunks that wait for repair or a move.");
     describe_gauge!(GROUP_UNREADABLE, "Chunks that have too few shards to be read.");
+    describe_gauge!(GROUP_ENTRIES, "Files and folders in a group.");
+    describe_gauge!(STATUS_AGE, "Age of the status, on the nodes that report one.");
+    describe_gauge!(STATUS_WARNINGS, "Warnings of the status. A kind without any has no series.");
+    describe_gauge!(
+        STATUS_CAN_FAIL,
+        "Failure domains that can fail without an outage, or -1 if too many have failed."
+    );
     describe_gauge!(
         SCRUB_AGE,
         "Seconds since the last pass of the scrub began, or else the cluster."

@@ -32,6 +32,7 @@ use crate::disks::openings::DeviceOpenings;
 use crate::disks::watch::DiskWatcher;
 use crate::encryption::AtRest;
 use crate::health::MetricsSource;
+use crate::health::reported_status::ReportedStatus;
 use crate::join::service::JoinService;
 use crate::peers::stored_answers;
 use crate::rpc_server::{RpcRouter, RpcServer};
@@ -279,7 +280,11 @@ impl StartingNode {
         let watcher = DiskWatcher::new(actions.clone(), storage.local.clone(), openings);
         self.tasks.spawn("disks", watcher.run(self.tasks.stopping()));
         self.tasks.spawn("removal", RemovalWorker::new(actions.clone()).run(self.tasks.stopping()));
+        let reported = ReportedStatus::default();
+        let reporting = reported.clone().run(status.clone(), self.tasks.stopping());
+        self.tasks.spawn("status for metrics", reporting);
         let metrics = MetricsSource {
+            reported,
             recorded: base.metrics.clone(),
             https: base.https.clone(),
             scrub_period: base.config.scrub_period,

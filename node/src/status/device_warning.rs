@@ -8,7 +8,7 @@ use skep_api::ports::Warning;
 
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 
-/// The threshold of the alert `SkepDeviceNearlyFull`.
+/// The room below which a device is nearly full.
 const ROOM_PERCENT_MIN: u64 = 5;
 /// The threshold for small disks, up to a quarter of their size.
 const ROOM_BYTES_MIN: u64 = 256 << 20;

@@ -5,7 +5,6 @@ use indicatif::HumanBytes;
 use serde_json::Value;
 use skep_api::ports::{Warning, WarningKind, WarningSeverity};
 
-/// These thresholds are those of the critical alerts in `deploy/monitoring/alerts.yml`.
 const CERTIFICATE_SECONDS_MIN: u64 = 3 * 86_400;
 const DATA_FOLDER_ROOM_BYTES_MIN: u64 = 1 << 30;
 const DEVICE_FREE_PERCENT_MIN: u64 = 5;

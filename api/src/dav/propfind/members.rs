@@ -139,7 +139,7 @@ impl Members {
                 match members.next().await.inspect_err(log) {
                     Ok(Some(item)) => write(&mut text, &item),
                     Ok(None) => return Ok(Some((text + end, None))),
-                    Err(failure) => return Err(BodyError::Broken(failure.to_string())),
+                    Err(failure) => return Err(BodyError::after(&failure)),
                 }
             }
             Ok(Some((text, Some((members, write, String::new())))))

@@ -18,7 +18,7 @@ use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 use crate::auth::rights::ReadTree;
 use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
-use crate::exchange::wire::{RestRequest, RestResult, answer, log, seconds};
+use crate::exchange::wire::{RestRequest, RestResult, answer, log_in_stream, seconds};
 use crate::rest::tree::is_writable;
 use crate::service::files::listing::{FolderReader, ListRequest};
 use crate::service::files::metadata::VisibleNotes;
@@ -94,7 +94,7 @@ pub(crate) async fn list(
             Ok(Some(rows)) => (rows, Some((reader, notes, slot))),
             Ok(None) => (line(&json!({"End": true})), None),
             Err(failure) => {
-                log(&failure);
+                log_in_stream(&failure);
                 (line(&RestError::of(&failure)), None)
             }
         })

@@ -53,9 +53,8 @@ impl CheckedDownload {
                 code = failure.code.name(),
                 "aborted a download that could not be reauthorized"
             );
-            return Err(BodyError::Broken(
-                "read access was revoked or could not be checked".to_owned(),
-            ));
+            let detail = "read access was revoked or could not be checked".to_owned();
+            return Err(BodyError::after(&Failure { detail, ..failure }));
         }
         metrics::sent(u64::try_from(piece.len()).unwrap_or(u64::MAX));
         Ok(Some((piece, self)))
