@@ -6,6 +6,7 @@ mod backup;
 mod client;
 mod completions;
 mod config_file;
+mod consent;
 mod convert;
 mod datasource;
 mod debug;

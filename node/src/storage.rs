@@ -27,7 +27,7 @@ use crate::workers::placement::PlacementWorker;
 use crate::workers::repair::{Lane, RepairWorker};
 use crate::workers::scrub::ScrubWorker;
 use crate::workers::sweep::SweepWorker;
-use crate::workers::{exposure, index_check, loss, purge, scan};
+use crate::workers::{exposure, index_check, loss, scan};
 
 /// The capacity of the queue of damage reports.
 const DAMAGES_MAX: usize = 1_024;
@@ -160,8 +160,6 @@ impl Storage {
             let worker = RepairWorker::new(lane, groups(), self.chunks.clone(), Arc::clone(client));
             spawn_until_stopped(tasks, name, worker.run(led.clone()));
         }
-        let purging = purge::run(groups(), maps(), self.health.clone(), led.clone());
-        tasks.spawn_when_served("purge", metadata, until_stopped(tasks, purging));
         let counting = exposure::run(groups(), maps(), self.health.clone(), led);
         spawn_until_stopped(tasks, "silent shards", counting);
     }

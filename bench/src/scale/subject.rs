@@ -66,7 +66,7 @@ impl ScaleSubject {
             cluster.add_node().await?;
         }
         if matches!(store, ScaledStore::MovedSkep) {
-            cluster.command(&["datasource", "spread", "personal"]).await?;
+            cluster.command(&["datasource", "spread", "personal", "--yes"]).await?;
             cluster.wait_calm().await?;
             cluster.command(&["datasource", "spread-homes", "personal"]).await?;
         }

@@ -260,7 +260,7 @@ impl Series<'_> {
         let Some(user) = users.nth(self.workloads.len()) else { return Ok(None) };
         let client = self.owners[0].at(&self.testbed.hosts[0].client);
         // A move copies the home as it was at its start.
-        let keep = "datasource set personal --history 10m";
+        let keep = "datasource set personal --history 10m --yes";
         self.testbed.operate(keep).await.map_err(Failed)?;
         let asked = json!({"Datasource": "personal", "Login": user.login, "Again": true});
         let plan = workload::call(&client, Method::POST, "/a/skep/spread/plan", &asked).await;
@@ -280,7 +280,7 @@ impl Series<'_> {
             require(state["Job"] == "", state)
         })
         .await?;
-        self.testbed.operate("datasource set personal --history 1s").await.map(drop)
+        self.testbed.operate("datasource set personal --history 1s --yes").await.map(drop)
     }
 
     /// Checks that a filled cluster recovers from the faults that `began`, while clients work.

@@ -67,10 +67,11 @@ impl Testbed {
             self.add_node().await?;
         }
         self.wait_until_settled().await?;
-        self.operate(&format!("datasource set {DATASOURCE} --history 1s --policy none")).await?;
+        self.operate(&format!("datasource set {DATASOURCE} --history 1s --policy none --yes"))
+            .await?;
         self.operate("workspace set common-files --skip-recycle true").await?;
         if self.is_spread {
-            self.operate("datasource set personal --history 1s --policy none").await?;
+            self.operate("datasource set personal --history 1s --policy none --yes").await?;
             self.operate("workspace set personal-files --skip-recycle true").await?;
         }
         self.operate("workspace create guarded").await?;

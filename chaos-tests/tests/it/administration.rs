@@ -407,7 +407,7 @@ async fn a_datasource_is_created_and_used(cluster: &Cluster) {
     })
     .await;
     assert_eq!(administrator(cluster, 2).get("/kept/a.bin").await.unwrap(), Some(bytes));
-    cluster.skep(1, &["workspace", "delete", "kept"]).into_stdout().unwrap();
+    cluster.skep(1, &["workspace", "delete", "kept", "--yes"]).into_stdout().unwrap();
     let gone = administrator(cluster, 0).get("/kept/a.bin").await;
     assert_eq!(gone, Ok(None), "a workspace that is gone shows nothing");
 }

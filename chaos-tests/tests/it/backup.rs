@@ -187,7 +187,7 @@ async fn back_up_during_writes(cluster: &ManualCluster) {
 }
 
 async fn delete_for_good(cluster: &ManualCluster) {
-    succeeds(cluster, 0, "datasource set pydiods1 --history 1s --policy none").await;
+    succeeds(cluster, 0, "datasource set pydiods1 --history 1s --policy none --yes").await;
     succeeds(cluster, 0, "workspace set common-files --skip-recycle true").await;
     wait_for("the deletion", LIMIT, async || {
         cluster.client(0).delete(DELETED).await;

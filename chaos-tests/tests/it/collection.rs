@@ -49,7 +49,7 @@ pub(crate) async fn start_with_short_retention(options: ClusterOptions) -> Clust
     let arguments = ["--collect-after", "2s"].map(str::to_owned).into();
     let cluster = Cluster::start(ClusterOptions { arguments, ..options }).await;
     cluster
-        .skep(0, &["datasource", "set", "pydiods1", "--history", "1s", "--policy", "none"])
+        .skep(0, &["datasource", "set", "pydiods1", "--history", "1s", "--policy", "none", "--yes"])
         .into_stdout()
         .unwrap();
     cluster

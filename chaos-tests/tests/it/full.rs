@@ -18,7 +18,6 @@ use tempfile::TempDir;
 
 const DISK_MIB: u64 = 128;
 const FILE_BYTES: usize = 5 << 20;
-const NO_POLICY: [&str; 5] = ["datasource", "set", "pydiods1", "--policy", "none"];
 
 /// Creates a small disk for a node's only device.
 fn small_device(cluster: &Path, node: usize) -> Disk {
@@ -102,15 +101,9 @@ fn has_purged(cluster: &Cluster) -> bool {
     lines.unwrap().contains("purge-deleted")
 }
 
-/// Asserts that the worker purges nothing, for longer than it waits before a purge.
-async fn assert_no_purge(cluster: &Cluster, why: &str) {
-    tokio::time::sleep(Duration::from_secs(35)).await;
-    assert!(!has_purged(cluster), "{why}");
-}
-
-/// Deletes a large file permanently and fills the disk. After `release`, which gets the file's path
-/// in the past, the disk must have room again.
-async fn fill_after_a_deletion(name: &str, release: impl AsyncFnOnce(&Cluster, &str)) {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_disk_keeps_the_history_until_it_is_purged() {
+    let name = "a_full_disk_keeps_the_history_until_it_is_purged";
     if is_short_run(name) || is_skipped(name) {
         return;
     }
@@ -120,6 +113,8 @@ async fn fill_after_a_deletion(name: &str, release: impl AsyncFnOnce(&Cluster, &
     let cluster =
         Cluster::start(ClusterOptions { folder: Some(folder), ..ClusterOptions::nodes(1) }).await;
     let (client, mut oracle) = (cluster.client(0), Oracle::default());
+    let keep_least = ["datasource", "set", "pydiods1", "--policy", "none", "--yes"];
+    cluster.skep(0, &keep_least).into_stdout().unwrap();
     let doomed = client.put("/common-files/doomed", vec![7; 4 * FILE_BYTES].into()).await;
     assert_eq!(doomed, Outcome::Acknowledged);
     let past = format!("/common-files@{}/doomed", crate::retention::now());
@@ -131,7 +126,13 @@ async fn fill_after_a_deletion(name: &str, release: impl AsyncFnOnce(&Cluster, &
             other => panic!("{other:?}"),
         }
     }
-    release(&cluster, &past).await;
+    // Release 0.3.0 purged under this policy after 30 seconds.
+    tokio::time::sleep(Duration::from_secs(45)).await;
+    assert!(!has_purged(&cluster), "nobody has asked for it");
+    assert!(client.get(&past).await.unwrap().is_some());
+    let warnings = cluster.status(0).unwrap()["warnings"].to_string();
+    assert!(warnings.contains("20.00 MiB; `skep purge --yes`"), "{warnings}");
+    cluster.skep(0, &["purge", "--yes"]).into_stdout().unwrap();
     wait_for("room for a file", Duration::from_secs(120), async || {
         match oracle.put(&client, "/common-files/new", FILE_BYTES).await {
             Outcome::Acknowledged => Ok(()),
@@ -141,52 +142,6 @@ async fn fill_after_a_deletion(name: &str, release: impl AsyncFnOnce(&Cluster, &
     .await;
     assert!(has_purged(&cluster), "the purge is audited");
     oracle.check(&client).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_disk_keeps_the_history_until_it_is_purged() {
-    let name = "a_full_disk_keeps_the_history_until_it_is_purged";
-    fill_after_a_deletion(name, async |cluster, past| {
-        assert_no_purge(cluster, "nobody has asked for it").await;
-        assert!(cluster.client(0).get(past).await.unwrap().is_some());
-        let warnings = cluster.status(0).unwrap()["warnings"].to_string();
-        assert!(warnings.contains("20.00 MiB; `skep purge --yes`"), "{warnings}");
-        cluster.skep(0, &["purge", "--yes"]).into_stdout().unwrap();
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_datasource_without_a_policy_purges_itself() {
-    let name = "a_full_datasource_without_a_policy_purges_itself";
-    fill_after_a_deletion(name, async |cluster, _past| {
-        cluster.skep(0, &["worker", "pause", "purge"]).into_stdout().unwrap();
-        cluster.skep(0, &NO_POLICY).into_stdout().unwrap();
-        assert_no_purge(cluster, "the worker is paused").await;
-        cluster.skep(0, &["datasource", "freeze", "pydiods1"]).into_stdout().unwrap();
-        cluster.skep(0, &["worker", "resume", "purge"]).into_stdout().unwrap();
-        assert_no_purge(cluster, "the datasource is frozen").await;
-        cluster.skep(0, &["datasource", "freeze", "pydiods1", "--undo"]).into_stdout().unwrap();
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_failed_device_causes_no_purge() {
-    if is_short_run("a_failed_device_causes_no_purge") {
-        return;
-    }
-    let mut cluster = Cluster::start(ClusterOptions::nodes(1)).await;
-    cluster.skep(0, &NO_POLICY).into_stdout().unwrap();
-    let bytes = Bytes::from(vec![7; FILE_BYTES]);
-    let stored = cluster.client(0).put("/common-files/a", bytes.clone()).await;
-    assert_eq!(stored, Outcome::Acknowledged);
-    delete_permanently(&cluster.client(0), "common-files/a").await;
-    cluster.stop(0).await;
-    std::fs::remove_dir_all(cluster.folder().join("n1/d1")).unwrap();
-    cluster.start_again(0).await;
-    assert_ne!(cluster.client(0).put("/common-files/b", bytes).await, Outcome::Acknowledged);
-    assert_no_purge(&cluster, "no device is full").await;
 }
 
 /// Fills a file system to the last byte.

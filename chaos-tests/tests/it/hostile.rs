@@ -73,7 +73,8 @@ async fn start_collecting_cluster() -> Cluster {
     let request = cluster.client(0).request(reqwest::Method::POST, "/a/config/versioning/brief");
     request.json(&policy).send().await.unwrap().error_for_status().unwrap();
     for (datasource, workspace) in [("pydiods1", "common-files"), ("personal", "personal-files")] {
-        let set = ["datasource", "set", datasource, "--history", "20s", "--policy", "brief"];
+        let set =
+            ["datasource", "set", datasource, "--history", "20s", "--policy", "brief", "--yes"];
         cluster.skep(0, &set).into_stdout().unwrap();
         cluster
             .skep(0, &["workspace", "set", workspace, "--skip-recycle", "true"])

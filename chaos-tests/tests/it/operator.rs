@@ -160,15 +160,50 @@ async fn dead_nodes_are_removed_after_a_recovery() {
     until(&cluster, 0, "a profile for one node", |now| now["pools"][0]["code"] == "1+0").await;
 
     // The removed nodes are a majority of the old voters, but must not serve anybody.
-    cluster.start_unready(1);
-    cluster.start_unready(2);
-    for client in [cluster.client(1), cluster.client(2)] {
-        wait_for("the news of the removal", LIMIT, async || {
-            let (_, text) = client.open("/readyz").await?;
-            if text.contains("was removed from the cluster") { Ok(()) } else { Err(text) }
-        })
-        .await;
-        let outcome = client.put("common-files/lost", "bytes".into()).await;
-        assert_ne!(outcome, Outcome::Acknowledged);
+    for is_survivor_up in [true, false] {
+        if !is_survivor_up {
+            cluster.kill_nodes(&[0, 1, 2]);
+        }
+        cluster.start_unready(1);
+        cluster.start_unready(2);
+        for client in [cluster.client(1), cluster.client(2)] {
+            wait_for_removal(&client).await;
+            let outcome = client.put("common-files/lost", "bytes".into()).await;
+            assert_ne!(outcome, Outcome::Acknowledged);
+        }
     }
+    refused(&cluster, 1, "recover --group system --yes", "metadata/removed").await;
+
+    cluster.kill_nodes(&[1, 2]);
+    for index in [1, 2] {
+        let mark = cluster.folder().join(format!("n{}/node/metadata/removed", index + 1));
+        std::fs::remove_file(mark).unwrap();
+        cluster.start_unready(index);
+    }
+    wait_for("the old cluster", LIMIT, async || {
+        match cluster.client(1).put("/common-files/again", "bytes".into()).await {
+            Outcome::Acknowledged => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_node_remembers_it_without_a_peer() {
+    let mut cluster = Cluster::start(ClusterOptions::nodes(2)).await;
+    run(&cluster, 0, "node remove n2 --yes --force --no-wait").await;
+    wait_for_removal(&cluster.client(1)).await;
+    cluster.kill(0);
+    cluster.stop(1).await;
+    cluster.start_unready(1);
+    wait_for_removal(&cluster.client(1)).await;
+}
+
+async fn wait_for_removal(client: &skep_chaos_tests::client::Client) {
+    wait_for("the news of the removal", LIMIT, async || {
+        let (_, text) = client.open("/readyz").await?;
+        if text.contains("was removed from the cluster") { Ok(()) } else { Err(text) }
+    })
+    .await;
 }

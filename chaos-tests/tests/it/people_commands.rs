@@ -19,6 +19,12 @@ async fn people_and_shares_are_managed_from_the_command_line() {
     a_lock_out_is_undone(&operator).await;
     the_audit_names_the_operator(&operator, &bob).await;
     the_archive_is_chosen_and_stopped(&operator);
+    operator.confirm("team delete Design", "team list", "grants");
+    operator.confirm("user delete carla", "user list", "tokens");
+    operator.confirm("workspace delete common-files", "workspace list", "public link");
+    for line in ["user delete carla --dry-run", "workspace delete common-files --dry-run"] {
+        assert!(operator.try_run(line).is_err(), "skep {line} finds nothing to delete");
+    }
 }
 
 struct Operator(Cluster);
@@ -41,6 +47,17 @@ impl Operator {
         let table = self.run(line);
         let is_shown = table.lines().any(|row| words.iter().all(|word| row.contains(word)));
         assert!(is_shown, "skep {line} does not show {words:?}:\n{table}");
+    }
+
+    /// Asserts that a command names its loss, and changes the list only with `--yes`.
+    fn confirm(&self, line: &str, list: &str, loss: &str) {
+        let before = self.run(list);
+        let refusal = self.try_run(line).expect_err("the command needs --yes");
+        assert!(refusal.contains(loss) && refusal.contains("--yes"), "skep {line}: {refusal}");
+        self.shows(&format!("{line} --dry-run"), &[loss]);
+        assert_eq!(self.run(list), before, "skep {line} has not asked");
+        self.run(&format!("{line} --yes"));
+        assert_ne!(self.run(list), before, "skep {line} --yes has changed nothing");
     }
 
     fn create_user(&self, login: &str) -> Client {
@@ -74,16 +91,18 @@ fn groups_roles_and_teams(operator: &Operator) {
     operator.shows("group list", &["/staff/sales"]);
     operator.shows("group members /staff", &["bob", "standard"]);
     operator.shows("user show bob", &["/staff/sales", "Auditors", "Design"]);
-    for line in ["group delete /staff/sales", "user move nobody /staff", "role add Design bob"] {
+    for line in
+        ["group delete /staff/sales --yes", "user move nobody /staff", "role add Design bob"]
+    {
         assert!(operator.try_run(line).is_err(), "skep {line} must fail");
     }
     assert_eq!(operator.json("user list").as_array().map(Vec::len), Some(3), "no user was added");
     operator.run("role remove Auditors bob");
     assert_eq!(operator.json("role members Auditors"), json!([]), "bob lost the role");
     operator.shows("team members Design", &["bob"]);
-    for line in ["role delete Auditors", "user move bob /", "group delete /staff/sales"] {
-        operator.run(line);
-    }
+    operator.confirm("role delete Auditors", "role list", "grants");
+    operator.run("user move bob /");
+    operator.confirm("group delete /staff/sales", "group list", "grants");
     assert_eq!(operator.json("role list"), json!([]), "teams are not roles");
 }
 
@@ -98,7 +117,7 @@ async fn cells(operator: &Operator, bob: &Client) {
     assert_eq!(bob.get(&file).await, Ok(None), "the team was removed");
     operator.run(&format!("cell add {id} bob --write"));
     operator.shows(&format!("cell members {id}"), &["bob", "read, write"]);
-    operator.run(&format!("cell delete {id}"));
+    operator.confirm(&format!("cell delete {id}"), "cell list", "Plans");
     assert_eq!(bob.get(&file).await, Ok(None), "the cell was deleted");
 }
 
@@ -109,7 +128,7 @@ async fn links(operator: &Operator, visitor: &Client) {
     let got = visitor.open(&download).await;
     assert_eq!(got, Ok((StatusCode::OK, "the plan".to_owned())), "a stranger downloads");
     operator.shows("link list", &["a.txt", "ana", "Download"]);
-    operator.run(&format!("link delete {}", text(&link["Uuid"])));
+    operator.confirm(&format!("link delete {}", text(&link["Uuid"])), "link list", "a.txt");
     let status = visitor.open(&download).await.map(|answer| answer.0);
     assert_eq!(status, Ok(StatusCode::NOT_FOUND), "the link was deleted");
     let download = format!("{}/download", text(&operator.json(create)["LinkUrl"]));
@@ -119,7 +138,7 @@ async fn links(operator: &Operator, visitor: &Client) {
         ("user hand-over ana --heir carla --keep-links", StatusCode::OK),
         ("user hand-over carla --heir bob", StatusCode::NOT_FOUND),
     ] {
-        operator.run(line);
+        operator.confirm(line, "user list", "a.txt");
         assert_eq!(visitor.open(&download).await.map(|answer| answer.0), Ok(status), "{line}");
     }
     operator.shows("link list", &["a.txt", "bob"]);

@@ -55,7 +55,8 @@ async fn a_start_with_the_clock_far_ahead_loses_nothing() {
         return skip("a_start_with_the_clock_far_ahead_loses_nothing", "libfaketime is missing");
     }
     let mut cluster = Cluster::start(ClusterOptions::nodes(1)).await;
-    skep(&cluster, "datasource set pydiods1 --policy default-policy --recycle-after 30d").unwrap();
+    skep(&cluster, "datasource set pydiods1 --policy default-policy --recycle-after 30d --yes")
+        .unwrap();
     put(&cluster, "/common-files/a", 1).await;
     let first = now();
     for (path, length) in [("/common-files/a", 2), ("/common-files/a", 3), ("/common-files/b", 4)] {
@@ -93,7 +94,7 @@ async fn a_start_with_the_clock_far_ahead_loses_nothing() {
 async fn deleted_files_expire_by_default_and_the_status_shows_those_that_do_not() {
     let environment = vec![(SWEEP_OFTEN.0.to_owned(), SWEEP_OFTEN.1.to_owned())];
     let cluster = Cluster::start(ClusterOptions { environment, ..ClusterOptions::nodes(1) }).await;
-    skep(&cluster, "datasource set pydiods1 --history 1s").unwrap();
+    skep(&cluster, "datasource set pydiods1 --history 1s --yes").unwrap();
     for path in ["/common-files/live", "/common-files/live", "/common-files/a", "/common-files/b"] {
         put(&cluster, path, 10_000).await;
     }
@@ -103,7 +104,7 @@ async fn deleted_files_expire_by_default_and_the_status_shows_those_that_do_not(
     skep(&cluster, "datasource set pydiods1 --policy keep-all").unwrap();
     delete_permanently(&cluster.client(0), "common-files/b").await;
     let status = wait_for_counter(&cluster, "expired_bytes", 10_000).await;
-    let advised = "datasource set pydiods1 --policy keep-until-deleted";
+    let advised = "datasource set pydiods1 --policy keep-until-deleted --yes";
     assert!(status["advice"].to_string().contains(advised), "{}", status["advice"]);
     skep(&cluster, advised).unwrap();
     wait_for_counter(&cluster, "versions", 2).await;
@@ -119,6 +120,37 @@ async fn deleted_files_expire_by_default_and_the_status_shows_those_that_do_not(
     })
     .await;
     assert!(cluster.client(0).get("/common-files/live").await.unwrap().is_some());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn keeping_less_must_be_confirmed() {
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    let set = |flags: &str| skep(&cluster, &format!("datasource set pydiods1 {flags}"));
+    for (less, loss) in [
+        ("--history 6d", "history beyond 6d, which now reaches back 7d"),
+        ("--recycle-after 60d", "recycle bin for 60d"),
+        ("--recycle-after 59d --history 30d", "recycle bin for 59d"),
+        ("--history 8d --quota 1TiB", "history beyond 8d"),
+        ("--recycle-bytes 2GiB", "exceeds 2"),
+        ("--recycle-bytes 1GiB", "exceeds 1"),
+        ("--policy none", "policy none"),
+        ("--policy keep-until-deleted", "policy keep-until-deleted"),
+    ] {
+        let before = skep(&cluster, "datasource list");
+        let refusal = set(less).unwrap_err();
+        assert!(refusal.contains(loss) && refusal.contains("--yes"), "{refusal}");
+        assert!(set(&format!("{less} --dry-run")).unwrap().contains(loss), "{less}");
+        assert_eq!(skep(&cluster, "datasource list"), before, "{less}");
+        set(&format!("{less} --yes")).unwrap();
+        assert_ne!(skep(&cluster, "datasource list"), before, "{less}");
+        set(less).expect("a repetition loses nothing");
+    }
+    let before = skep(&cluster, "datasource list");
+    let more = "--history 9d --recycle-after none --recycle-bytes 3GiB --policy keep-all";
+    set(&format!("{more} --dry-run")).unwrap();
+    assert_eq!(skep(&cluster, "datasource list"), before);
+    set(more).unwrap();
+    assert_ne!(skep(&cluster, "datasource list"), before);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

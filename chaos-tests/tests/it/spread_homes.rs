@@ -25,7 +25,7 @@ async fn a_home_is_whole_after_a_death_at_each_step_of_its_move() {
         return skip(test, "the binary was built without the feature failpoints");
     }
     let mut cluster = Cluster::start(ClusterOptions::nodes(1)).await;
-    cluster.skep(0, &["datasource", "spread", "personal"]).into_stdout().unwrap();
+    cluster.skep(0, &["datasource", "spread", "personal", "--yes"]).into_stdout().unwrap();
     let bytes = random_bytes(1, 300_000);
     for (done, step) in steps.iter().enumerate() {
         let path = format!("/personal-files/{step}");

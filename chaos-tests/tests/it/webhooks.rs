@@ -111,6 +111,8 @@ async fn deliveries_rebuild_the_tree_although_the_leader_is_killed() {
     .await;
     assert_eq!(skep(&cluster, "webhook list").unwrap()[0]["failing"], true);
     assert!(skep(&cluster, &format!("webhook test {id}")).unwrap_err().contains("did not answer"));
-    skep(&cluster, &format!("webhook delete {id}")).unwrap();
+    let refusal = skep(&cluster, &format!("webhook delete {id}")).unwrap_err();
+    assert!(refusal.contains("unsent changes"), "{refusal}");
+    skep(&cluster, &format!("webhook delete {id} --yes")).unwrap();
     assert_eq!(skep(&cluster, "webhook list").unwrap(), json!([]));
 }

@@ -49,10 +49,13 @@ pub(super) async fn survey_group(
     Ok(SurveyGroupReply { json: found.to_string(), refusal: refusal.unwrap_or_default(), losses })
 }
 
-/// Refuses a node that a peer has called removed. It serves nothing until it restarts, so it could
-/// not use a recovered group anyway.
+/// Refuses a node that a peer has called removed. It serves nothing, so it could not use a
+/// recovered group anyway.
 fn refusal_as_removed(metadata: &Metadata) -> Option<String> {
-    metadata.is_removed().then(|| Warning::node_removed().text)
+    let undo = "If the nodes that removed it are lost for good, then delete the file \
+                metadata/removed in its data folder, start it, and run `skep recover` again; \
+                their later changes are lost";
+    metadata.is_removed().then(|| format!("{}. {undo}", Warning::node_removed().text))
 }
 
 /// Restarts a group from one replica.

@@ -2,10 +2,14 @@
 
 use clap::{Args, Subcommand, ValueEnum};
 use skep_api::ports::ClusterAction;
+use skep_metadata::state::limits::HISTORY_SECONDS;
+use skep_metadata::state::policy;
 
 use super::action::MovingArguments;
 use super::client::TargetNode;
+use super::consent::Consent;
 use super::errors::CliError;
+use super::people::rest::RestTarget;
 use super::people::spread_homes::{self, SpreadHomesArguments};
 use super::{amount, output};
 use crate::admin_rpc::wire::{
@@ -14,17 +18,20 @@ use crate::admin_rpc::wire::{
 };
 
 const AFTER_HELP: &str = "\
+`set` needs --yes to lower --history, --recycle-after or --recycle-bytes, and to change --policy to
+anything but keep-all.
+
 Examples:
   skep datasource list --config skep.toml
   skep datasource create archive --config skep.toml --profile 4+2/zone
   skep datasource create inbox --config skep.toml --degraded-writes device
   skep datasource set-profile inbox 2+1 --config skep.toml
-  skep datasource spread personal --config skep.toml
+  skep datasource spread personal --yes --config skep.toml
   skep datasource policies --config skep.toml
-  skep datasource set archive --policy regular-pruning --quota 2TiB --config skep.toml
+  skep datasource set archive --policy regular-pruning --quota 2TiB --yes --config skep.toml
   skep datasource set archive --history 30d --config skep.toml
-  skep datasource set archive --recycle-after 60d --recycle-bytes 100GiB --config skep.toml
-  skep datasource set archive --policy none --config skep.toml    keep only current versions";
+  skep datasource set archive --recycle-after 60d --recycle-bytes 100GiB --yes --config skep.toml
+  skep datasource set archive --policy none --yes --config skep.toml    keep only current versions";
 
 /// Manages datasources: named storage roots, each with its own profile and versioning policy.
 #[derive(Debug, Args)]
@@ -77,6 +84,8 @@ enum DatasourceCommand {
         target: TargetNode,
         /// Name of the datasource.
         name: String,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Moves existing homes to the other parts of a spread datasource, until all hold as many.
     SpreadHomes(SpreadHomesArguments),
@@ -127,6 +136,8 @@ struct DatasourceSetArguments {
     /// How to handle writes while too few failure domains are up to survive the loss of one.
     #[arg(long, value_enum, value_name = "HOW")]
     degraded_writes: Option<DegradedWrites>,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 /// The handling of writes while too few failure domains are up.
@@ -147,11 +158,6 @@ fn profile_text(text: &str) -> Result<String, String> {
 pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
     match &arguments.command {
         DatasourceCommand::List { target } => {
-            let reply = target.with_admin(async |admin| {
-                admin
-                    .ask(async |calls| calls.list_datasources(ListDatasourcesRequest {}).await)
-                    .await
-            })?;
             let header = [
                 "id",
                 "name",
@@ -166,7 +172,7 @@ pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
             ];
             output::table(
                 &header,
-                reply.datasources.into_iter().map(row).collect(),
+                datasources(target)?.into_iter().map(row).collect(),
                 "no datasource",
             );
         }
@@ -186,7 +192,7 @@ pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
                 reply.id
             ));
         }
-        DatasourceCommand::Set(set) => change(set)?,
+        DatasourceCommand::Set(set) => confirm_and_change(set)?,
         DatasourceCommand::SetProfile { name, profile, how } => {
             let (datasource, profile) = (name.clone(), profile.clone());
             how.run(&ClusterAction::SetProfile { datasource, profile })?;
@@ -195,8 +201,14 @@ pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
             let set = ClusterAction::SetFrozen { datasource: name.clone(), frozen: !undo };
             super::action::apply(target, &set)?;
         }
-        DatasourceCommand::Spread { target, name } => {
-            super::action::apply(target, &ClusterAction::Spread { datasource: name.clone() })?;
+        DatasourceCommand::Spread { target, name, consent } => {
+            let spread = ClusterAction::Spread { datasource: name.clone() };
+            let loss = || {
+                named(target, name)?;
+                Ok(format!("spreading {name} would end batches that change several of its homes"))
+            };
+            let report = RestTarget::of(target.clone());
+            consent.ask(&report, loss, || super::action::apply(target, &spread))?;
         }
         DatasourceCommand::SpreadHomes(spread) => spread_homes::run(spread)?,
         DatasourceCommand::Policies { target } => list_policies(target)?,
@@ -204,11 +216,27 @@ pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
     Ok(())
 }
 
-fn list_policies(target: &TargetNode) -> Result<(), CliError> {
+fn datasources(target: &TargetNode) -> Result<Vec<Datasource>, CliError> {
+    let reply = target.with_admin(async |admin| {
+        admin.ask(async |calls| calls.list_datasources(ListDatasourcesRequest {}).await).await
+    })?;
+    Ok(reply.datasources)
+}
+
+fn named(target: &TargetNode, name: &str) -> Result<Datasource, CliError> {
+    let found = datasources(target)?.into_iter().find(|datasource| datasource.name == name);
+    found.ok_or_else(|| CliError::not_found(format!("there is no datasource {name}")))
+}
+
+fn policies(target: &TargetNode) -> Result<Vec<Policy>, CliError> {
     let reply = target.with_admin(async |admin| {
         admin.ask(async |calls| calls.list_policies(ListPoliciesRequest {}).await).await
     })?;
-    let rows = reply.policies.into_iter().map(|policy| {
+    Ok(reply.policies)
+}
+
+fn list_policies(target: &TargetNode) -> Result<(), CliError> {
+    let rows = policies(target)?.into_iter().map(|policy| {
         let kind = if policy.built_in { "built in" } else { "custom" };
         let limits = limits_text(&policy);
         vec![
@@ -245,6 +273,55 @@ fn limits_text(policy: &Policy) -> String {
         .into_iter()
         .filter_map(|(what, most)| most.map(|most| format!("{what} {}", output::bytes(most))));
     text.collect::<Vec<_>>().join(", ")
+}
+
+fn confirm_and_change(set: &DatasourceSetArguments) -> Result<(), CliError> {
+    let mut losses = if set.consent.yes { Vec::new() } else { losses(set)? };
+    if losses.is_empty() {
+        if !set.consent.dry_run {
+            return change(set);
+        }
+        losses.push("this change would destroy nothing".to_owned());
+    }
+    set.consent.ask(&RestTarget::of(set.target.clone()), || Ok(losses.join("\n")), || change(set))
+}
+
+/// Describes each setting with which the datasource would keep less than it does now.
+fn losses(set: &DatasourceSetArguments) -> Result<Vec<String>, CliError> {
+    let now = named(&set.target, &set.name)?;
+    // A limit of 0 is no limit.
+    let lowered =
+        |new: Option<u64>, old: u64| new.filter(|&new| new > 0 && (old == 0 || new < old));
+    let history = if now.history_seconds == 0 { HISTORY_SECONDS } else { now.history_seconds };
+    let mut losses = Vec::new();
+    if let Some(age) = lowered(set.history, history).map(amount::age_text) {
+        let old = amount::age_text(history);
+        losses.push(format!("its history beyond {age}, which now reaches back {old}"));
+    }
+    if let Some(age) = lowered(set.recycle_after, now.recycle_seconds).map(amount::age_text) {
+        losses.push(format!("whatever has been in a recycle bin for {age}"));
+    }
+    if let Some(size) = lowered(set.recycle_bytes, now.recycle_bytes).map(output::bytes) {
+        losses.push(format!("the oldest items of each recycle bin that exceeds {size}"));
+    }
+    if let Some(uuid) = set.policy.as_deref().filter(|uuid| *uuid != "keep-all")
+        && !has_policy(&set.target, &now, uuid)?
+    {
+        losses.push(format!("the versions and deleted files that the policy {uuid} does not keep"));
+    }
+    Ok(losses.iter().map(|loss| format!("datasource {} would lose {loss}", set.name)).collect())
+}
+
+/// Returns true if the policy is in force already. A name that two policies share proves nothing.
+fn has_policy(target: &TargetNode, now: &Datasource, uuid: &str) -> Result<bool, CliError> {
+    let mut all = policies(target)?;
+    let name = policy::current_only().name;
+    all.push(Policy { uuid: "none".to_owned(), name, ..Policy::default() });
+    if !all.iter().any(|policy| policy.uuid == uuid) {
+        return Err(CliError::not_found(format!("there is no versioning policy {uuid}")));
+    }
+    all.retain(|policy| policy.name == now.policy);
+    Ok(matches!(&all[..], [only] if only.uuid == uuid))
 }
 
 fn change(set: &DatasourceSetArguments) -> Result<(), CliError> {

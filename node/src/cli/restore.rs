@@ -118,7 +118,7 @@ fn advise(login: &str, done: &RestoreReply) {
     if holder.parse::<RecordId>().is_ok() {
         output::note(&format!(
             "nobody can open the home of a deleted account; after the restore, pass it on with \
-             `skep user hand-over {holder} --heir LOGIN`, even if you have done that before"
+             `skep user hand-over {holder} --heir LOGIN --yes`, even if you did that before"
         ));
     }
     if holder.is_empty() && !done.destination.is_empty() {

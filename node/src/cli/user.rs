@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use zeroize::Zeroizing;
 
+use super::consent::Consent;
 use super::errors::CliError;
 use super::init::read_secret;
 use super::people::account::{self, AccountCommand};
@@ -106,6 +107,8 @@ enum UserCommand {
         target: RestTarget,
         /// The user's login.
         login: String,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Lists the personal files that deleted users have left; `hand-over` takes their ids.
     OwnerlessHomes {
@@ -178,7 +181,11 @@ pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
             target.report(&json!({"Success": true}), &format!("updated user {login}"));
             Ok(())
         }
-        UserCommand::Delete { target, login } => deletion::delete(target, login),
+        UserCommand::Delete { target, login, consent } => consent.ask(
+            target,
+            || deletion::loss(target, login),
+            || deletion::delete(target, login),
+        ),
         UserCommand::OwnerlessHomes { target } => deletion::list_homes(target),
     }
 }

@@ -3,7 +3,9 @@
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::client::TargetNode;
+use super::consent::Consent;
 use super::errors::CliError;
+use super::people::rest::RestTarget;
 use super::{amount, output};
 use crate::admin_rpc::wire::{
     ChangeWorkspaceRequest, CreateWorkspaceRequest, DeleteWorkspaceRequest, GrantRequest,
@@ -88,12 +90,14 @@ enum WorkspaceCommand {
     },
     /// Changes a workspace; omitted settings keep their values.
     Set(WorkspaceSetArguments),
-    /// Deletes a workspace and its grants; its files stay in the datasource.
+    /// Deletes a workspace, and ends its grants, cells and links; its files stay in the datasource.
     Delete {
         #[command(flatten)]
         target: TargetNode,
         /// Slug of the workspace.
         slug: String,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Grants or revokes a user's access to a workspace.
     Grant {
@@ -185,14 +189,9 @@ pub(super) fn run(arguments: &WorkspaceArguments) -> Result<(), CliError> {
             output::line(format!("created workspace {slug} with id {}", reply.id));
         }
         WorkspaceCommand::Set(set) => change(set)?,
-        WorkspaceCommand::Delete { target, slug } => {
-            let request = DeleteWorkspaceRequest { slug: slug.clone() };
-            target.with_admin(async |admin| {
-                admin.ask(async |calls| calls.delete_workspace(request).await).await
-            })?;
-            output::line(format!(
-                "deleted workspace {slug}; its files are still in the datasource"
-            ));
+        WorkspaceCommand::Delete { target, slug, consent } => {
+            let report = RestTarget::of(target.clone());
+            consent.ask(&report, || loss(target, slug), || delete(target, slug))?;
         }
         WorkspaceCommand::Grant { target, slug, user, permission } => {
             let request = GrantRequest {
@@ -212,10 +211,34 @@ pub(super) fn run(arguments: &WorkspaceArguments) -> Result<(), CliError> {
     Ok(())
 }
 
-fn list(target: &TargetNode) -> Result<(), CliError> {
+fn all(target: &TargetNode) -> Result<Vec<Workspace>, CliError> {
     let reply = target.with_admin(async |admin| {
         admin.ask(async |calls| calls.list_workspaces(ListWorkspacesRequest {}).await).await
     })?;
+    Ok(reply.workspaces)
+}
+
+/// Describes what the deletion of a workspace would end.
+fn loss(target: &TargetNode, slug: &str) -> Result<String, CliError> {
+    if !all(target)?.iter().any(|workspace| workspace.slug == slug) {
+        return Err(CliError::not_found(format!("there is no workspace {slug}")));
+    }
+    Ok(format!(
+        "deleting workspace {slug} would end its grants, and every cell and public link that was \
+         made from it, even if it is created again; its files would stay in the datasource"
+    ))
+}
+
+fn delete(target: &TargetNode, slug: &str) -> Result<(), CliError> {
+    let request = DeleteWorkspaceRequest { slug: slug.to_owned() };
+    target.with_admin(async |admin| {
+        admin.ask(async |calls| calls.delete_workspace(request).await).await
+    })?;
+    output::line(format!("deleted workspace {slug}; its files are still in the datasource"));
+    Ok(())
+}
+
+fn list(target: &TargetNode) -> Result<(), CliError> {
     let header = [
         "slug",
         "label",
@@ -227,7 +250,7 @@ fn list(target: &TargetNode) -> Result<(), CliError> {
         "deleted",
         "id",
     ];
-    output::table(&header, reply.workspaces.into_iter().map(row).collect(), "no workspace");
+    output::table(&header, all(target)?.into_iter().map(row).collect(), "no workspace");
     Ok(())
 }
 

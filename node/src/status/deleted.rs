@@ -153,7 +153,7 @@ fn advise(status: &mut ClusterStatus) {
     for DatasourceStatus { name, expired_bytes, .. } in status.datasources.iter().filter(hoards) {
         status.advice.push(format!(
             "datasource {name} keeps {} of deleted files for ever, although its history has passed \
-             them; `skep datasource set {name} --policy keep-until-deleted` frees them",
+             them; `skep datasource set {name} --policy keep-until-deleted --yes` frees them",
             size(*expired_bytes)
         ));
     }
@@ -163,9 +163,9 @@ fn advise(status: &mut ClusterStatus) {
 fn advise_on_buckets(status: &mut ClusterStatus, metadata: &Metadata) {
     let buckets = metadata.system_stale().datasource_by_name("buckets");
     if buckets.ok().flatten().is_some_and(|record| record.current_only) {
-        let advice = "datasource buckets keeps overwritten objects for a day, and full disks purge \
-                      its deleted ones; `skep datasource set buckets --policy keep-for-history` \
-                      keeps both as long as its history";
+        let advice = "datasource buckets keeps overwritten objects for only a day; `skep \
+                      datasource set buckets --policy keep-for-history --yes` keeps them as long \
+                      as its history";
         status.advice.push(advice.to_owned());
     }
 }

@@ -52,6 +52,8 @@ impl Metadata {
         let log = open_or_abandon_log(&options, peers.as_ref()).await?;
         let floor = rejoin::floor(&options).await.map_err(|error| unusable(&options, &error))?;
         let context = Arc::new(Context::new(options, peers, log, floor));
+        clock_monitor::recall_removal(&context)
+            .map_err(|error| unusable(&context.options, &error))?;
         let metadata = Self { context, tasks: Arc::default(), division: Arc::default() };
         match metadata.start_replicas().await {
             Ok(()) => Ok(metadata),

@@ -58,8 +58,6 @@ workers! {
     Damage = "damage", Items, 0;
     /// Removes expired versions, history, uploads and contents from the metadata.
     Pruning = "pruning", Items, 0;
-    /// Purges permanently deleted files early while the disks are full.
-    Purge = "purge", Items, 0;
     /// Copies each day of the audit log to its archive.
     AuditArchive = "audit-archive", Items, 0;
     /// Updates the accounts of connectors, and disables leavers.

@@ -61,7 +61,7 @@ pub(super) fn receives_snapshot(host: &Host) -> bool {
 }
 
 async fn set_policy(testbed: &Testbed, policy: &str) -> Result<(), String> {
-    testbed.operate(&format!("datasource set {DATASOURCE} --policy {policy}")).await.map(drop)
+    testbed.operate(&format!("datasource set {DATASOURCE} --policy {policy} --yes")).await.map(drop)
 }
 
 /// Writes more than a log can keep for an absent voter.

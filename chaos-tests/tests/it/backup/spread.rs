@@ -37,7 +37,7 @@ async fn spread_homes_are_restored_and_recovered() {
     let mut cluster = ManualCluster::new(2).await;
     add_node(&mut cluster).await;
     add_node(&mut cluster).await;
-    succeeds(&cluster, 0, "datasource spread personal").await;
+    succeeds(&cluster, 0, "datasource spread personal --yes").await;
     settled(&cluster, 2, |status| status["settled"] == true).await;
     for number in 0..USERS {
         let request = cluster.client(0).request(Method::PUT, &format!("/a/user/user{number}"));

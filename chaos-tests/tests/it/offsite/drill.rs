@@ -22,7 +22,7 @@ async fn three_nodes_under_load_are_restored_onto_four() {
     }
     let mut site = BackupSite::start().await;
     site.add_nodes(2).await;
-    site.run("datasource spread personal");
+    site.run("datasource spread personal --yes");
     site.await_status("parts", |it| it["groups"][9].is_object() && it["settled"] == true).await;
     let link = populate(&site).await;
     site.put("/common-files/busy", 8_000).await;

@@ -116,7 +116,7 @@ async fn a_killed_run_is_continued_and_outlasts_a_purge() {
         return;
     }
     let site = BackupSite::start().await;
-    site.run("datasource set pydiods1 --history 1s --policy none");
+    site.run("datasource set pydiods1 --history 1s --policy none --yes");
     site.run("workspace set common-files --skip-recycle true");
     site.put("/common-files/kept", 300_000).await;
     site.put("/common-files/doomed", 80_000_000).await;

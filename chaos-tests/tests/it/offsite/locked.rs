@@ -52,7 +52,7 @@ async fn a_backup_outlives_its_key_deleting_everything() {
     step(&admin, "renew").await;
     step(&key, "destroy").await;
     step(&admin, "destroy").await;
-    site.refuses(&format!("workspace delete vault {IN_VAULT}"), "object lock");
+    site.refuses(&format!("workspace delete vault --yes {IN_VAULT}"), "object lock");
     site.run(&format!("purge buckets --yes {IN_VAULT}"));
     assert!(site.attempt(&format!("backup verify {TARGET}")).is_err());
 

@@ -7,6 +7,7 @@ use super::rest::{RestTarget, encoded};
 use super::role::RoleKind;
 use super::table::{Column, count, each, moment, text};
 use super::{access_end, group};
+use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 
 const AFTER_HELP: &str = "\
@@ -98,7 +99,12 @@ enum CellCommand {
         member: String,
     },
     /// Deletes a cell; its files stay where they are.
-    Delete(NamedCell),
+    Delete {
+        #[command(flatten)]
+        cell: NamedCell,
+        #[command(flatten)]
+        consent: Consent,
+    },
 }
 
 const READ: &[&str] = &["read"];
@@ -127,9 +133,14 @@ pub(in crate::cli) fn run(arguments: &CellArguments) -> Result<(), CliError> {
             let change = json!({"Remove": [id_of(target, member)?]});
             target.change(&members(id), &change, &format!("removed {member}"))?;
         }
-        CellCommand::Delete(NamedCell { target, id }) => {
+        CellCommand::Delete { cell: NamedCell { target, id }, consent } => {
             let call = format!("DELETE /a/share/cell/{id}");
-            target.change(&call, &json!({}), "deleted the cell; its files were kept")?;
+            let loss = || {
+                let name = text(&target.get(&format!("/a/share/cell/{id}"))?["Label"]);
+                Ok(format!("deleting cell \"{name}\" would end its members' access and its chat"))
+            };
+            let done = "deleted the cell; its files were kept";
+            consent.ask(target, loss, || target.change(&call, &json!({}), done))?;
         }
     }
     Ok(())

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use self::flags::ConnectorFlags;
 use super::rest::{RestTarget, encoded, items};
 use super::table::{self, Column, moment, text};
+use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::output;
 
@@ -110,7 +111,12 @@ enum ConnectorVerb {
     /// Makes accounts local ones, which can be given a password.
     Unlink(ConnectorLogins),
     /// Deletes a connector. Its accounts and their files stay, but nobody can use the accounts.
-    Delete(NamedConnector),
+    Delete {
+        #[command(flatten)]
+        connector: NamedConnector,
+        #[command(flatten)]
+        consent: Consent,
+    },
 }
 
 pub(in crate::cli) fn run(arguments: &ConnectorArguments) -> Result<(), CliError> {
@@ -135,9 +141,15 @@ pub(in crate::cli) fn run(arguments: &ConnectorArguments) -> Result<(), CliError
         }
         ConnectorVerb::Link(accounts) => accounts.change("PUT", "linked"),
         ConnectorVerb::Unlink(accounts) => accounts.change("DELETE", "unlinked"),
-        ConnectorVerb::Delete(connector) => {
-            let done = format!("deleted connector {}", connector.name);
-            connector.target.change(&format!("DELETE {}", connector.path()), &json!({}), &done)
+        ConnectorVerb::Delete { connector, consent } => {
+            let NamedConnector { target, name } = connector;
+            let loss = || {
+                connector.stored()?;
+                Ok(format!("deleting connector {name} would drop it, and lock its people out"))
+            };
+            let call = format!("DELETE {}", connector.path());
+            let done = format!("deleted connector {name}");
+            consent.ask(target, loss, || target.change(&call, &json!({}), &done))
         }
     }
 }

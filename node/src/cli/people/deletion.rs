@@ -17,6 +17,16 @@ const COLUMNS: [Column; 5] = [
     ("size", "/Bytes", |bytes| output::bytes(bytes.as_u64().unwrap_or(0))),
 ];
 
+/// Describes what the deletion of a user would end.
+pub(in crate::cli) fn loss(target: &RestTarget, login: &str) -> Result<String, CliError> {
+    target.get(&format!("/a/user/{}", encoded(login)))?;
+    Ok(format!(
+        "deleting user {login} would end their grants, memberships, tokens and keys for S3, and \
+         leave their personal files without an owner; `skep user change {login} --disabled true` \
+         only locks them out"
+    ))
+}
+
 pub(in crate::cli) fn delete(target: &RestTarget, login: &str) -> Result<(), CliError> {
     // The two reads only serve the report, so the deletion succeeds without them.
     let user = target.get(&format!("/a/user/{}", encoded(login))).unwrap_or_default();
@@ -29,7 +39,8 @@ pub(in crate::cli) fn delete(target: &RestTarget, login: &str) -> Result<(), Cli
     let rest = match answer.get("Homes").map(items) {
         Some([]) => format!("no personal files remain under their id {id}"),
         Some(_) => format!(
-            "their files were kept\nto reach them, run `skep user hand-over {id} --heir LOGIN`"
+            "their files were kept\nto reach them, run `skep user hand-over {id} --heir LOGIN \
+             --yes`"
         ),
         None => "their files were kept\nto find them, run `skep user ownerless-homes`".to_owned(),
     };

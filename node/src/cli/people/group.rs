@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::account::USER_COLUMNS;
 use super::rest::{RestTarget, encoded};
 use super::table::{Column, text};
+use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 
 const AFTER_HELP: &str = "\
@@ -55,7 +56,12 @@ enum GroupCommand {
         off: bool,
     },
     /// Deletes an empty user group.
-    Delete(NamedGroup),
+    Delete {
+        #[command(flatten)]
+        group: NamedGroup,
+        #[command(flatten)]
+        consent: Consent,
+    },
 }
 
 pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
@@ -79,10 +85,15 @@ pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
             let done = format!("group {path} is {state} kept apart");
             target.change(&format!("PUT /a/user/{}", encoded(name)), &group, &done)?;
         }
-        GroupCommand::Delete(NamedGroup { target, path }) => {
+        GroupCommand::Delete { group: NamedGroup { target, path }, consent } => {
             let names: Vec<_> = path.split('/').map(encoded).collect();
             let call = format!("DELETE /a/user{}/", names.join("/"));
-            target.change(&call, &json!({}), &format!("deleted group {path}"))?;
+            let loss = || {
+                id_of(target, path)?;
+                Ok(format!("deleting group {path} would end its grants and its places in cells"))
+            };
+            let done = format!("deleted group {path}");
+            consent.ask(target, loss, || target.change(&call, &json!({}), &done))?;
         }
     }
     Ok(())

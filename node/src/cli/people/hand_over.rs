@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::rest::{RestTarget, encoded, items};
 use super::table::text;
+use crate::cli::consent::{self, Consent};
 use crate::cli::errors::CliError;
 use crate::cli::output;
 
@@ -19,9 +20,8 @@ pub(in crate::cli) struct HandOverChoice {
     /// Ends the shares instead.
     #[arg(long, conflicts_with = "heir")]
     end: bool,
-    /// Only shows which shares would stop working.
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 pub(super) fn run(
@@ -29,7 +29,7 @@ pub(super) fn run(
     login: &str,
     choice: &HandOverChoice,
 ) -> Result<(), CliError> {
-    let HandOverChoice { heir, keep_links, end, dry_run } = choice;
+    let HandOverChoice { heir, keep_links, end, consent } = choice;
     let heir = heir.as_deref().unwrap_or_default();
     let path = format!("/a/skep/user/{}/hand-over", encoded(login));
     let preview = target.get(&if *end {
@@ -43,9 +43,7 @@ pub(super) fn run(
             output::note(&format!("the desktops of {holder} can lose edits that are still unsent"));
         }
     }
-    let answer = if *dry_run {
-        preview?
-    } else {
+    let answer = if consent.yes {
         // The answer may be lost, and that of a repeat lacks the shares that have passed already.
         // If the preview fails, the call itself gives the refusal again.
         let foreseen = preview.unwrap_or_default();
@@ -54,9 +52,11 @@ pub(super) fn run(
         }
         let body = json!({"Heir": heir, "KeepLinks": keep_links, "End": end});
         target.call(&format!("POST {path}"), &body)?
+    } else {
+        preview?
     };
     let is_id = login.parse::<skep_placement::ids::RecordId>().is_ok();
-    let mut lines = vec![if *dry_run || is_id {
+    let mut lines = vec![if !consent.yes || is_id {
         text(&answer["Message"])
     } else {
         let done = if *end { "ended" } else { "handed over" };
@@ -66,6 +66,9 @@ pub(super) fn run(
         .extend(items(&answer["Kept"]).iter().map(|share| format!("stays open: {}", named(share))));
     let ended = |share: &Value| format!("stops working: {}", with_reason(share));
     lines.extend(items(&answer["Ended"]).iter().map(ended));
+    if !consent.yes && !consent.dry_run {
+        return Err(consent::unconfirmed(&lines.join("\n")));
+    }
     target.report(&answer, &lines.join("\n"));
     Ok(())
 }

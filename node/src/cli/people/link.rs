@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::access_end;
 use super::rest::{RestTarget, items};
 use super::table::{Column, moment, text};
+use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::init::read_secret;
 
@@ -79,6 +80,8 @@ enum LinkCommand {
         target: RestTarget,
         /// The link's id.
         id: uuid::Uuid,
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -95,8 +98,13 @@ pub(in crate::cli) fn run(arguments: &LinkArguments) -> Result<(), CliError> {
             Ok(())
         }
         LinkCommand::Create(link) => create(link),
-        LinkCommand::Delete { target, id } => {
-            target.change(&format!("DELETE /a/share/link/{id}"), &json!({}), "deleted the link")
+        LinkCommand::Delete { target, id, consent } => {
+            let call = format!("DELETE /a/share/link/{id}");
+            let loss = || {
+                let name = text(&target.get(&format!("/a/share/link/{id}"))?["Label"]);
+                Ok(format!("deleting link \"{name}\" would end its address for all who have it"))
+            };
+            consent.ask(target, loss, || target.change(&call, &json!({}), "deleted the link"))
         }
     }
 }

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::account::USER_COLUMNS;
 use super::rest::RestTarget;
 use super::table::{Column, text};
+use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::clock::System;
 
@@ -108,7 +109,12 @@ enum MembersCommand {
     /// Removes a member.
     Remove(RoleMember),
     /// Deletes one, with its grants.
-    Delete(NamedRole),
+    Delete {
+        #[command(flatten)]
+        role: NamedRole,
+        #[command(flatten)]
+        consent: Consent,
+    },
 }
 
 /// The two kinds of stored roles.
@@ -191,9 +197,11 @@ impl RoleKind {
             }
             MembersCommand::Add(member) => self.change_member(member, MemberChange::Add)?,
             MembersCommand::Remove(member) => self.change_member(member, MemberChange::Remove)?,
-            MembersCommand::Delete(NamedRole { target, name }) => {
+            MembersCommand::Delete { role: NamedRole { target, name }, consent } => {
                 let call = format!("DELETE /a/role/{}", self.id_of(target, name)?);
-                target.change(&call, &json!({}), &format!("deleted {noun} {name}"))?;
+                let loss = format!("deleting {noun} {name} would end its grants and memberships");
+                let done = format!("deleted {noun} {name}");
+                consent.ask(target, || Ok(loss), || target.change(&call, &json!({}), &done))?;
             }
         }
         Ok(())

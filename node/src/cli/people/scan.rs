@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::rest::{RestTarget, encoded, items};
 use super::table::{self, Column, text};
+use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::{amount, output};
 
@@ -15,7 +16,7 @@ fails, uploads go on, and files that were never scanned cannot be read.
 Examples:
   skep scan enable 127.0.0.1:3310 --config /etc/skep/skep.toml
   skep scan status --config /etc/skep/skep.toml
-  skep scan release 2-1742 --config /etc/skep/skep.toml";
+  skep scan release 2-1742 --yes --config /etc/skep/skep.toml";
 
 const COLUMNS: [Column; 6] = [
     ("id", "/Id", text),
@@ -80,6 +81,8 @@ enum ScanCommand {
         target: RestTarget,
         /// The id that the status or the refusal names.
         id: String,
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -123,9 +126,11 @@ pub(in crate::cli) fn run(arguments: ScanArguments) -> Result<(), CliError> {
             let done = "all files will be scanned again; `skep scan status` shows when that ends";
             target.change("POST /a/skep/scan/again", &json!({}), done)
         }
-        ScanCommand::Release { target, id } => {
+        ScanCommand::Release { target, id, consent } => {
             let call = format!("POST /a/skep/scan/release/{}", encoded(&id));
-            target.change(&call, &json!({}), "the file and its copies can be read again")
+            let loss = format!("releasing {id} would unblock the file and its copies for good");
+            let done = "the file and its copies can be read again";
+            consent.ask(&target, || Ok(loss), || target.change(&call, &json!({}), done))
         }
     }
 }

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::rest::{RestTarget, items};
 use super::table::{Column, text};
+use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::undo::in_snake_case;
 
@@ -48,7 +49,12 @@ enum WebhookCommand {
     /// Posts a signed test message. If that succeeds, a failing webhook tries again at once.
     Test(NamedWebhook),
     /// Deletes a webhook.
-    Delete(NamedWebhook),
+    Delete {
+        #[command(flatten)]
+        webhook: NamedWebhook,
+        #[command(flatten)]
+        consent: Consent,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -108,10 +114,24 @@ pub(in crate::cli) fn run(arguments: &WebhookArguments) -> Result<(), CliError> 
             }
             target.report(&result, "the receiver accepted the test message");
         }
-        WebhookCommand::Delete(NamedWebhook { target, id }) => {
-            let done = target.call(&format!("DELETE /a/skep/webhooks/{id}"), &json!({}))?;
-            target.report(&in_snake_case(done), "deleted the webhook");
+        WebhookCommand::Delete { webhook: NamedWebhook { target, id }, consent } => {
+            consent.ask(target, || loss(target, *id), || delete(target, *id))?;
         }
     }
+    Ok(())
+}
+
+/// Describes what the deletion of a webhook would end.
+fn loss(target: &RestTarget, id: uuid::Uuid) -> Result<String, CliError> {
+    let all = in_snake_case(target.get("/a/skep/webhooks")?);
+    let found = items(&all["webhooks"]).iter().find(|it| text(&it["id"]) == id.to_string());
+    let found = found.ok_or_else(|| CliError::not_found(format!("there is no webhook {id}")))?;
+    let url = text(&found["url"]);
+    Ok(format!("deleting the webhook for {url} would drop its secret and its unsent changes"))
+}
+
+fn delete(target: &RestTarget, id: uuid::Uuid) -> Result<(), CliError> {
+    let done = target.call(&format!("DELETE /a/skep/webhooks/{id}"), &json!({}))?;
+    target.report(&in_snake_case(done), "deleted the webhook");
     Ok(())
 }

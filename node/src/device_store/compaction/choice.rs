@@ -45,7 +45,7 @@ struct CompactionThreshold {
 }
 
 /// The value of [`CompactionThreshold::copied_per_freed`] on a full disk. Otherwise up to half of
-/// it could stay dead, while writes fail and the purge gives up deleted files for nothing.
+/// it could stay dead, while writes fail.
 const COPIED_PER_FREED_WHEN_FULL: u64 = 16;
 
 /// The ratio of room to dead space below which a disk without hole punching is compacted like a

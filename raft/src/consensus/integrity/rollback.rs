@@ -92,7 +92,7 @@ pub(crate) async fn check_call(
     Err(Status::failed_precondition(why))
 }
 
-fn write_mark(mark: &Path) -> io::Result<()> {
+pub(crate) fn write_mark(mark: &Path) -> io::Result<()> {
     File::create(mark)?.sync_all()?;
     sync_parent(mark)
 }

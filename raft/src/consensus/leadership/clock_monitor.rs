@@ -1,12 +1,15 @@
 //! Polls the peers' clocks, and hands leadership over when this node's clock is off.
 //!
-//! A peer's refusal of this poll also tells a node that it has been removed.
+//! A peer's refusal of this poll also tells a node that it has been removed. **The node keeps
+//! refusing after a restart**, because removed nodes can be a majority of their last voters.
 //!
 //! A reading is dated to the midpoint of its round trip, and slow replies are discarded. A leader
 //! whose clock is too far from its peers' median hands over to a voter that has caught up and has
 //! an accurate clock and free space. If there is none, it logs a warning and keeps leading: half of
 //! the nodes may be wrong, and a group whose leadership keeps bouncing serves no requests.
 
+use std::io;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
@@ -18,11 +21,15 @@ use tokio::time::Instant;
 use super::clocks::{ClockReading, difference};
 use super::resignation::{Resignations, Shortcoming};
 use crate::consensus::context::Context;
+use crate::consensus::integrity::rollback::write_mark;
 use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::errors::{REMOVED, RemovedNode, SUPERSEDED};
 use crate::metrics as names;
 use crate::wire::raft::v1::ClockRequest;
+
+/// The file that marks the folder of a removed node.
+const REMOVAL_MARK: &str = "removed";
 
 /// Polls the peers' clocks until the node shuts down.
 pub(crate) async fn run(context: Arc<Context>) {
@@ -62,7 +69,9 @@ async fn measure(context: &Arc<Context>) {
             }
         });
     }
-    while asked.join_next().await.is_some() {}
+    while asked.join_next().await.is_some() {
+        record_removal(context).await;
+    }
     // The survivor of a recovery serves requests by itself, so it must trust its own clock.
     if !alone
         && context.clocks.offsets().own().is_none()
@@ -105,16 +114,41 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
     })
 }
 
+/// Takes this node out of service if an earlier process has learned of its removal.
+pub(crate) fn recall_removal(context: &Context) -> io::Result<()> {
+    if context.options.data_dir.join(REMOVAL_MARK).try_exists()? {
+        refuse_as_removed(context, "its data folder records");
+    }
+    Ok(())
+}
+
+/// Writes the mark of a removed node. A failure is retried after the next poll.
+async fn record_removal(context: &Context) {
+    if !context.is_removed.load(Ordering::Acquire) {
+        return;
+    }
+    let mark = context.options.data_dir.join(REMOVAL_MARK);
+    let write = move || if mark.exists() { Ok(()) } else { write_mark(&mark) };
+    if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
+        tracing::error!(%error, "cannot record this node's removal");
+    }
+}
+
+fn refuse_as_removed(context: &Context, source: &str) {
+    context.is_removed.store(true, Ordering::Release);
+    let why = format!("{source} that this node {REMOVED}; shut it down");
+    if context.removal.set(why.clone()).is_ok() {
+        let mark = context.options.data_dir.join(REMOVAL_MARK);
+        tracing::error!("{why}. If that was a mistake, then delete {}", mark.display());
+    }
+}
+
 /// Takes this node out of service if `peer` has refused it as removed. Also explains, once, a
 /// refusal as an older process.
 fn note_removal(context: &Context, peer: NodeId, status: &tonic::Status) {
     static EXPLAINED: Once = Once::new();
     if RemovedNode::of(status) == Some(RemovedNode::Caller) {
-        context.is_removed.store(true, std::sync::atomic::Ordering::Release);
-        let why = format!("node {peer} says that this node {REMOVED}; shut it down");
-        if context.removal.set(why.clone()).is_ok() {
-            tracing::error!("{why}");
-        }
+        refuse_as_removed(context, &format!("node {peer} says"));
     } else if status.message() == SUPERSEDED {
         EXPLAINED.call_once(|| {
             tracing::error!(

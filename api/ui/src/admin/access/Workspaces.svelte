@@ -46,7 +46,7 @@
         confirmation: workspace.Slug,
         text: t`Everyone loses the access that it gives, also through cells and public links made from it. Its files stay in the datasource.`,
         call: ['DELETE', workspacePath(workspace.Slug)],
-        command: skep('workspace', 'delete', workspace.Slug),
+        command: skep('workspace', 'delete', workspace.Slug, '--yes'),
       }),
     ],
   });

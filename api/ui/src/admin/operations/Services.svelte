@@ -28,7 +28,6 @@
     sweep: t`Deletes shards of failed uploads`,
     compaction: t`Returns free space to the disks`,
     jobs: t`Runs copies, moves and restores`,
-    purge: t`Frees deleted files on full disks, where no policy keeps them`,
     connectors: t`Updates accounts from connectors`,
     'audit-archive': t`Archives the audit log`,
     mail: t`Sends email`,

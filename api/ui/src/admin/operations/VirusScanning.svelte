@@ -55,7 +55,7 @@
         name: Path || Id,
         text: t`The scanner has found ${Name} in it. Everybody with access can download this file and its copies again, and no later scan blocks it.`,
         call: ['POST', `${PATH}/release/${Id}`, {}],
-        command: skep('scan', 'release', Id),
+        command: skep('scan', 'release', Id, '--yes'),
       }),
     ],
   });

@@ -28,7 +28,7 @@
   action={t`Hand over`}
   disabled={!heir}
   {calls}
-  command={skep('user', 'hand-over', id, '--heir', heir?.Login ?? 'LOGIN')}
+  command={skep('user', 'hand-over', id, '--heir', heir?.Login ?? 'LOGIN', '--yes')}
   {onsubmit}
   values={[heir]}
   {onclose}

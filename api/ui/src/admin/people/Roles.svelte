@@ -33,7 +33,7 @@
         name,
         text: t`A group can be deleted once it is empty.`,
         call: ['DELETE', `/a/user${encodePath(name)}/`],
-        command: skep('group', 'delete', name),
+        command: skep('group', 'delete', name, '--yes'),
       }),
     ],
   });
@@ -47,7 +47,7 @@
         name: role.Label,
         text: t`People lose the access that this role gives them.`,
         call: ['DELETE', `/a/role/${role.Uuid}`],
-        command: skep('role', 'delete', role.Label),
+        command: skep('role', 'delete', role.Label, '--yes'),
       }),
     ],
   });

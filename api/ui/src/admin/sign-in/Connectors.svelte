@@ -36,7 +36,7 @@
           ? t`Its button goes. The directory’s people keep their access.`
           : t`Its people lose access at once. Their accounts and files stay.`,
         call: ['DELETE', connectorPath(connector.Name)],
-        command: skep('connector', 'delete', connector.Name),
+        command: skep('connector', 'delete', connector.Name, '--yes'),
       }),
     ],
   });

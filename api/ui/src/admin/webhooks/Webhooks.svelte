@@ -48,7 +48,7 @@
         name: new URL(hook.Url).host,
         text: t`The receiver gets no more changes, not even those that are waiting.`,
         call: ['DELETE', `${WEBHOOKS_PATH}/${hook.Id}`],
-        command: skep('webhook', 'delete', hook.Id),
+        command: skep('webhook', 'delete', hook.Id, '--yes'),
       }),
     ],
   });
