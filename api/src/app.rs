@@ -75,6 +75,8 @@ pub struct AppOptions {
     pub json_body_bytes: usize,
     /// The maximum total size of all buffered JSON bodies.
     pub bodies_bytes: usize,
+    /// The memory for large batches.
+    pub batches_bytes: usize,
     /// The maximum total size of the messages that wait for the clients of sockets.
     pub socket_messages_bytes: usize,
     /// The maximum memory for the shares that all sockets follow or chat in.
@@ -101,6 +103,7 @@ impl Default for AppOptions {
             socket_shares_bytes: limits::SOCKET_SHARES_BYTES,
             proofs_bytes: limits::PROOFS_BYTES,
             bodies_bytes: limits::BODIES_BYTES,
+            batches_bytes: limits::BATCHES_BYTES,
             held_bytes: limits::HELD_BYTES + limits::BODIES_BYTES,
             metrics_public: false,
             feeds_max: limits::FEEDS_OPEN,
@@ -175,7 +178,7 @@ impl App {
         let failed_uploads = FailedUploads::new(random.as_ref());
         let memory = WorkingMemory::new(&options);
         let parts = ServiceParts { metadata, chunks, node, clock, random };
-        let service = Service::from_parts(parts, memory.results.clone());
+        let service = Service::from_parts(parts, memory.results.clone(), options.batches_bytes);
         let refusals = Refusals::new(service.clone());
         let thumbnails = Thumbnails::new(service.clone());
         let inner = AppState {

@@ -231,6 +231,14 @@ pub const WORKSPACE_ATTRIBUTES: usize = 64;
 pub const WORKSPACE_ATTRIBUTE_BYTES: usize = 4_096;
 /// The maximum number of steps in a batch.
 pub const BATCH_STEPS: usize = 10_000;
+/// The number of steps up to which a batch never waits for memory.
+pub(crate) const BATCH_STEPS_FREE: usize = 128;
+/// The estimated memory of one step, from its proof to its rows and its part of the answer.
+pub(crate) const BATCH_STEP_BYTES: usize = 16 << 10;
+/// The default memory for all larger batches.
+pub(crate) const BATCHES_BYTES: usize = 384 << 20;
+/// The maximum time that a batch waits for that memory. Proxies commonly give up after a minute.
+pub(crate) const BATCH_MEMORY_WAIT: Duration = Duration::from_secs(30);
 /// The maximum number of a restore's batches that leave no fewer differences than before.
 pub(crate) const RESTORE_STEPS: usize = 1_000;
 /// The maximum size of a note's value.

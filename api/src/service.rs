@@ -19,6 +19,7 @@ use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
 use self::content::arriving_bytes;
+use self::files::batch_memory::BatchMemory;
 use self::files::page_hints;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
@@ -124,10 +125,15 @@ pub struct ServiceState {
     scans: RunningScans,
     /// The memory for results that are not streamed, by account.
     collected: Budget<RecordId>,
+    pub(crate) batch_memory: BatchMemory,
 }
 
 impl Service {
-    pub(crate) fn from_parts(parts: ServiceParts, collected: Budget<RecordId>) -> Self {
+    pub(crate) fn from_parts(
+        parts: ServiceParts,
+        collected: Budget<RecordId>,
+        batches_bytes: usize,
+    ) -> Self {
         Self(Arc::new(ServiceState {
             audit_queue: Arc::new(audit::queue::AuditQueue::new(parts.metadata.clone())),
             recent_reads: Arc::default(),
@@ -150,6 +156,7 @@ impl Service {
             system_turns: Arc::default(),
             scans: RunningScans::default(),
             collected,
+            batch_memory: BatchMemory::new(batches_bytes),
         }))
     }
 

@@ -180,6 +180,16 @@ impl MemoryConfig {
         budget.saturating_add(skep_api::limits::HELD_BYTES)
     }
 
+    /// Returns the memory for large batches.
+    pub(crate) fn batches_bytes(&self) -> usize {
+        usize::try_from(self.budget_bytes * 2).unwrap_or(usize::MAX)
+    }
+
+    /// Returns the free memory that the allocators may keep for reuse.
+    pub(crate) fn kept_bytes(&self) -> usize {
+        usize::try_from(self.budget_bytes / 3 * 4).unwrap_or(usize::MAX)
+    }
+
     /// Returns the part of the budget for file data.
     pub fn files_bytes(&self) -> usize {
         usize::try_from(self.budget_bytes - self.budget_bytes / 8).unwrap_or(usize::MAX)

@@ -149,6 +149,8 @@ pub struct MetadataOptions {
     pub log_segment_bytes: u64,
     /// The maximum size of this node's log in bytes, across all groups.
     pub log_kept_bytes: u64,
+    /// The memory for the log's newest entries.
+    pub log_cache_bytes: usize,
     /// The number of log bytes that triggers a snapshot.
     pub snapshot_log_bytes: u64,
     /// The number of commands that triggers a snapshot.
@@ -229,6 +231,7 @@ impl MetadataOptions {
             election_timeout_min: Duration::from_secs(1),
             election_timeout_max: Duration::from_secs(2),
             log_segment_bytes: crate::log::limits::SEGMENT_BYTES_MAX,
+            log_cache_bytes: crate::log::limits::CACHE_BYTES_MAX,
             log_kept_bytes: crate::log::limits::KEPT_BYTES_MAX,
             snapshot_log_bytes: 64 * 1024 * 1024,
             snapshot_commands: 100_000,

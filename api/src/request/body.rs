@@ -154,13 +154,14 @@ impl BodyBuffer {
     }
 
     /// Reads the rest of the body, up to `bytes_max` bytes in total. Each piece is charged to the
-    /// user's memory budget as it arrives.
+    /// user's memory budget as it arrives. A body for which that can never have room is too large.
     pub(crate) async fn read_within_budget(
         &mut self,
         user: RecordId,
         budget: &Budget<RecordId>,
         bytes_max: usize,
     ) -> Result<BudgetPermit<RecordId>, Failure> {
+        let bytes_max = bytes_max.min(budget.most_for_one());
         if self.whole.len() > bytes_max {
             return Err(too_large(bytes_max));
         }

@@ -93,6 +93,8 @@ pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> Rest
     let message: BatchRequest = request.json()?;
     let caller = request.caller().await?;
     check_step_count(message.operations.len())?;
+    let size = message.operations.iter().map(|it| steps_for(&it.path, it.recursive)).sum();
+    let _memory = caller.service().batch_memory.reserve(size).await?;
     let mut steps = Vec::with_capacity(message.operations.len());
     let mut places = Vec::with_capacity(message.operations.len());
     let (mut tree, mut content) = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());
@@ -106,6 +108,12 @@ pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> Rest
     let entries = caller.service().batch(steps, &context).await?;
     let nodes = entry_nodes(entries.iter().zip(&places), true);
     Ok(answer(BatchResponse { nodes }))
+}
+
+/// Returns the number of steps whose memory a change at `path` may need. Each parent that it creates
+/// takes a quarter of a step's.
+pub(super) fn steps_for(path: &str, is_recursive: bool) -> usize {
+    1 + if is_recursive { path.matches('/').count() / 4 } else { 0 }
 }
 
 /// Returns the time that a batch of this length may take, including its account's pause.

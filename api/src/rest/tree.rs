@@ -180,6 +180,9 @@ async fn create_in_one_batch(
     if message.nodes.len() < 2 || caller.identity().link {
         return Ok(None);
     }
+    let size = message.nodes.iter().map(|it| super::batch::steps_for(&it.path, message.recursive));
+    let size = size.sum();
+    let _memory = caller.service().batch_memory.reserve(size).await?;
     let mut steps = Vec::with_capacity(message.nodes.len());
     let mut places: Vec<Place> = Vec::with_capacity(message.nodes.len());
     let (mut folders, mut files) = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());

@@ -251,6 +251,7 @@ async fn change_node(caller: &Caller, path: &str, values: Vec<(String, String)>)
 
 /// Authorizes all changes, and then applies them.
 async fn apply(caller: &Caller, changes: Vec<NoteUpdate>) -> Result<(), Failure> {
+    let _memory = caller.service().batch_memory.reserve(changes.len()).await?;
     let mut steps = Vec::with_capacity(changes.len());
     let (mut locks, mut namespaces) = (Vec::new(), BTreeMap::new());
     for NoteUpdate { place, namespace: name, json } in changes {

@@ -1,6 +1,7 @@
 //! The use cases on today's files and folders, apart from their contents.
 
 pub mod batch;
+pub(crate) mod batch_memory;
 pub(crate) mod bookmarks;
 mod heirs;
 pub mod listing;

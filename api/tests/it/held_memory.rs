@@ -92,3 +92,17 @@ async fn the_names_of_notes_count_towards_the_size_of_a_page() {
     assert!(listed.text().contains("\"99\"") && listed.text().ends_with("{\"End\":true}\n"));
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_body_that_its_budget_can_never_hold_is_too_large() {
+    let options =
+        AppOptions { bodies_bytes: 1 << 20, json_body_bytes: 2 << 20, ..Default::default() };
+    let node = Node::start_with(options).await;
+    let token = node.token().await;
+    for (bytes, status) in [(1_000_000, 400), (1_100_000, 413)] {
+        let answer =
+            node.rest(&token, "POST", "/a/tree/batch", &json!({"X": "x".repeat(bytes)})).await;
+        assert_eq!(answer.status, status, "{bytes} bytes");
+    }
+    node.stop().await;
+}

@@ -82,6 +82,8 @@ fn run_node(arguments: &RunArguments) -> Result<(), CliError> {
         source.set.extend(value.iter().map(|value| (key.to_owned(), value.clone())));
     }
     let config = Config::load(&source.config, &Overrides::from_process(source.set))?;
+    skep_heap::keep_at_most(config.memory.kept_bytes())
+        .map_err(|error| CliError::failed(format!("cannot start the heap's thread: {error}")))?;
     crate::telemetry::log_queue::start()
         .map_err(|error| CliError::failed(format!("cannot start the log's thread: {error}")))?;
     crate::telemetry::init_logging(&config.log)

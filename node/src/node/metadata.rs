@@ -69,6 +69,7 @@ pub fn metadata_options(
     options.election_timeout_min = config.raft.election_min;
     options.election_timeout_max = config.raft.election_max;
     options.log_segment_bytes = config.raft.segment_bytes;
+    options.log_cache_bytes = options.log_cache_bytes.min(bytes(config.memory.budget_bytes / 3));
     options.log_kept_bytes = config.raft.log_bytes_max;
     options.snapshot_log_bytes = config.raft.snapshot_bytes;
     options.snapshot_commands = config.raft.snapshot_commands;

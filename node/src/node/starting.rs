@@ -188,6 +188,7 @@ impl StartingNode {
             public_url: api.public_url.clone(),
             metrics_public: api.metrics_public,
             bodies_bytes: base.config.memory.requests_bytes(),
+            batches_bytes: base.config.memory.batches_bytes(),
             held_bytes: base.config.memory.held_bytes(),
             trusted_proxies: api.trusted_proxies.clone(),
             cors_origins: api.cors_origins.clone(),

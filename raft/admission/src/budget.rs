@@ -288,6 +288,14 @@ impl<K: Clone + Eq + Hash> Budget<K> {
         timeout(wait_max, reclaiming).await.ok()?
     }
 
+    /// Returns the most units that one holder gets, bit by bit, of a budget with one part.
+    #[must_use]
+    pub fn most_for_one(&self) -> usize {
+        let ledger = self.ledger();
+        let fair = ledger.total * GREED / (GREED + 1);
+        fair.max(ledger.modest).min(ledger.total).max(ledger.parts[self.part].allowance)
+    }
+
     /// Returns the number of units that a holder has in this part.
     #[must_use]
     pub fn held_by(&self, holder: &K) -> usize {

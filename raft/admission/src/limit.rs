@@ -98,6 +98,8 @@ table! {
         "All memory of requests and sockets. The largest account's largest requests are ended.";
     RequestBodies: Budget, "request_bodies", "1/8 of `memory.budget_mib`",
         "Buffered JSON, XML and form bodies.";
+    Batches: Budget, "batches", "twice `memory.budget_mib`",
+        "Large batches and restores, at 16 KiB for each step. They wait, and one can always run.";
     UploadBuffers: Budget, "upload_buffers", "1/2 of `memory.budget_mib`",
         "The network buffers of uploads. Each account can run one upload without them.";
     FileContents: Budget, "file_contents", "7/8 of `memory.budget_mib`",

@@ -60,6 +60,7 @@ impl Service {
         } else {
             (Vec::new(), false)
         };
+        let _memory = self.batch_memory.reserve(below.len()).await?;
         for _ in 0..TRIES {
             let context = context.continued();
             let there = self.stat_if_exists(&mut to, StatRequest::default(), &context).await?;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use reqwest::Method;
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
+use serde_json::{Value, json};
 use skep_chaos_tests::client::Client;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::skipped::{is_short_run, skip};
@@ -25,7 +25,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 struct MemoryGroup(PathBuf);
 
 impl MemoryGroup {
-    fn create(bytes: u64) -> Option<Self> {
+    fn create(name: &str, bytes: u64) -> Option<Self> {
         fs::read_to_string("/proc/self/cgroup").ok()?.lines().find_map(|line| {
             let (controllers, own) = line.split_once(':')?.1.split_once(":/")?;
             let (limit, swap) = match controllers {
@@ -34,7 +34,7 @@ impl MemoryGroup {
                 _other => return None,
             };
             let parent = Path::new("/sys/fs/cgroup").join(controllers).join(own);
-            let group = Self(parent.join(format!("skep-test-{}", std::process::id())));
+            let group = Self(parent.join(format!("skep-{name}-{}", std::process::id())));
             fs::create_dir(&group.0).ok()?;
             fs::metadata(group.0.join(limit)).ok()?;
             fs::write(group.0.join(limit), bytes.to_string()).ok()?;
@@ -116,14 +116,11 @@ async fn open_photos_during_transfers(people: &[Client; 2]) {
     tokio::join!(join_all((0..24).map(|number| transfer(number + 1))), photos);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_serves_transfers_and_photos_in_512_mib() {
-    if is_short_run(NAME) {
-        return;
-    }
-    let Some(group) = MemoryGroup::create(512 << 20) else {
-        return skip(NAME, "no cgroup with a limit on memory can be made");
-    };
+/// Starts a node without sizes in the cgroup, and creates users.
+async fn start_in<const N: usize>(
+    group: &MemoryGroup,
+    logins: [&str; N],
+) -> (ManualCluster, [Client; N]) {
     let mut cluster = ManualCluster::new(1).await;
     cluster.configure(false);
     edit_config(&cluster, 0, "budget_mib = 96\nblock_cache_mib = 32\nwrite_buffer_mib = 32\n", "");
@@ -132,11 +129,56 @@ async fn a_node_serves_transfers_and_photos_in_512_mib() {
     node.current_dir(cluster.folder(0)).env("GROUP", &group.0);
     cluster.spawn(0, node);
     cluster.wait_ready(0).await;
-    let people = ["alice", "bob"].map(|login| {
+    let people = logins.map(|login| {
         let made = cluster.skep(0, &["user", "create", login, "--json"]).into_stdout().unwrap();
         let made: Value = serde_json::from_str(&made).unwrap();
         cluster.client(0).signed_in_as(login, made["Password"].as_str().unwrap())
     });
+    (cluster, people)
+}
+
+/// Creates 10,000 files in one batch and deletes them in another, twice.
+async fn send_largest_batches(client: &Client) {
+    for (round, kind) in [(0, "PUT_FILE"), (0, "DELETE"), (1, "PUT_FILE"), (1, "DELETE")] {
+        let step = |index| json!({"Type": kind, "Path": format!("personal-files/{round}-{index}")});
+        let batch = json!({"Operations": (0..10_000).map(step).collect::<Vec<_>>()});
+        accepted(client.request(Method::POST, "/a/tree/batch").timeout(LIMIT).json(&batch)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_largest_batches_fit_into_512_mib_and_their_memory_is_returned() {
+    const NAME: &str = "the_largest_batches_fit_into_512_mib_and_their_memory_is_returned";
+    if is_short_run(NAME) {
+        return;
+    }
+    let Some(group) = MemoryGroup::create("batches", 512 << 20) else {
+        return skip(NAME, "no cgroup with a limit on memory can be made");
+    };
+    let (_cluster, people) = start_in(&group, ["alice", "bob", "carol", "dave"]).await;
+    join_all(people.iter().map(send_largest_batches)).await;
+    let node = group.read("cgroup.procs");
+    let read = |file| fs::read_to_string(format!("/proc/{}/{file}", node.trim())).unwrap();
+    wait_for("an idle node's memory", LIMIT, async || {
+        let status = read("status");
+        let kib = status.split_once("RssAnon:").unwrap().1.split_whitespace().next().unwrap();
+        if kib.parse::<u64>().unwrap() < 256 << 10 { Ok(()) } else { Err(format!("{kib} KiB")) }
+    })
+    .await;
+    let limits = read("limits");
+    let core = limits.split_once("core file size").unwrap().1.split_whitespace();
+    assert!(core.take(2).eq(["0", "0"]), "{limits}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_serves_transfers_and_photos_in_512_mib() {
+    if is_short_run(NAME) {
+        return;
+    }
+    let Some(group) = MemoryGroup::create("photos", 512 << 20) else {
+        return skip(NAME, "no cgroup with a limit on memory can be made");
+    };
+    let (mut cluster, people) = start_in(&group, ["alice", "bob"]).await;
     let [alice, bob] = &people;
     put(alice, "a.jpg", photo(6_000, 4_000)).await;
     put(bob, "a.jpg", photo(4_000, 6_000)).await;

@@ -32,7 +32,7 @@ const ARENAS_PER_CORE: usize = 2;
 /// Allocations up to this size always come from the heap, so their memory is reused.
 const REUSED_BYTES_MAX: usize = 8 << 20;
 
-/// The total free memory that glibc may keep at the ends of its arenas instead of returning it to
+/// The most free memory that glibc may keep at the ends of its arenas instead of returning it to
 /// the kernel. Each arena may keep at least [`REUSED_BYTES_MAX`], so a machine with many cores can
 /// exceed this total.
 const KEPT_BYTES_MAX: usize = 256 << 20;
@@ -203,24 +203,47 @@ pub fn has_run_out() -> bool {
 /// be called before any thread starts.
 pub fn keep_no_reserve() {
     set_limits(1, 128 << 10);
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
     trim();
 }
 
-#[cfg(all(target_os = "linux", target_env = "gnu"))]
-#[expect(unsafe_code, reason = "glibc's allocator can only be tuned through FFI")]
-fn trim() {
+/// Returns the free pages of mimalloc and glibc to the kernel.
+#[expect(unsafe_code, reason = "the allocators can only be trimmed through FFI")]
+pub(crate) fn trim() {
+    // SAFETY: mimalloc is linked, and `mimalloc.h` declares this. It releases only free memory.
+    unsafe extern "C" {
+        safe fn mi_collect(force: bool);
+    }
+    mi_collect(true);
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
     // SAFETY: The call takes a number, and releases only free memory.
-    unsafe { libc::malloc_trim(0) };
+    unsafe {
+        libc::malloc_trim(0);
+    }
+}
+
+pub(crate) fn release_large_blocks() {
+    LARGE_BLOCKS.release();
 }
 
 /// Tunes the allocators for Linux and glibc. Must be called before any thread starts.
 pub fn tune() {
     #[cfg(target_os = "linux")]
     crate::large_blocks::allow_huge_pages();
+    limit_reserve(KEPT_BYTES_MAX);
+}
+
+/// Sets the free memory that glibc keeps, and half as much for large blocks. Returns what it set.
+pub(crate) fn limit_reserve(kept_bytes: usize) -> usize {
+    let kept_bytes = kept_bytes.clamp(2 * REUSED_BYTES_MAX, KEPT_BYTES_MAX);
     let cores = thread::available_parallelism().map_or(1, usize::from);
-    let arenas = cores.saturating_mul(ARENAS_PER_CORE);
-    set_limits(arenas, (KEPT_BYTES_MAX / arenas).max(REUSED_BYTES_MAX));
+    let mut arenas = cores.saturating_mul(ARENAS_PER_CORE);
+    if kept_bytes < KEPT_BYTES_MAX {
+        // A small container can have all the cores of a large machine.
+        arenas = arenas.min(kept_bytes / REUSED_BYTES_MAX);
+    }
+    set_limits(arenas, (kept_bytes / arenas).max(REUSED_BYTES_MAX));
+    LARGE_BLOCKS.keep_at_most(kept_bytes / 2);
+    kept_bytes
 }
 
 #[cfg(all(target_os = "linux", target_env = "gnu"))]

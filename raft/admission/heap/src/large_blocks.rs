@@ -35,6 +35,7 @@ struct KeptBlocks {
     blocks: [MappedBlock; KEPT_BLOCKS_MAX],
     count: usize,
     bytes: usize,
+    bytes_max: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -63,7 +64,8 @@ unsafe impl GlobalAlloc for LargeBlocks {
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         let capacity = capacity_for(layout.size());
         let mut kept = self.kept();
-        kept.shrink_to(KEPT_BYTES_MAX - capacity);
+        let room = kept.bytes_max.saturating_sub(capacity);
+        kept.shrink_to(room);
         kept.push(MappedBlock { address: block.expose_provenance(), capacity });
     }
 }
@@ -71,7 +73,16 @@ unsafe impl GlobalAlloc for LargeBlocks {
 impl LargeBlocks {
     pub(crate) const fn new() -> Self {
         let blocks = [MappedBlock { address: 0, capacity: 0 }; KEPT_BLOCKS_MAX];
-        Self(Mutex::new(KeptBlocks { blocks, count: 0, bytes: 0 }))
+        Self(Mutex::new(KeptBlocks { blocks, count: 0, bytes: 0, bytes_max: KEPT_BYTES_MAX }))
+    }
+
+    pub(crate) fn keep_at_most(&self, bytes: usize) {
+        self.kept().bytes_max = bytes.min(KEPT_BYTES_MAX);
+    }
+
+    /// Unmaps all kept blocks.
+    pub(crate) fn release(&self) {
+        self.kept().shrink_to(0);
     }
 
     pub(crate) fn serves(layout: Layout) -> bool {

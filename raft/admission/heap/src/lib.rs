@@ -6,7 +6,9 @@ mod allocator;
 mod in_place;
 mod large_blocks;
 mod tally;
+mod trimming;
 
 pub use allocator::{Allocator, has_run_out, keep_no_reserve, tune};
 pub use in_place::boxed;
 pub use tally::{Tally, ThreadGrowth, uncounted};
+pub use trimming::keep_at_most;

@@ -24,6 +24,14 @@ fn greedy_holders_leave_something_for_the_next() {
 }
 
 #[test]
+fn a_lone_holder_gets_exactly_what_is_promised() {
+    for (total, modest, allowance) in [(1_001, 1, 0), (100, 90, 2), (100, 200, 2), (4, 0, 9)] {
+        let budget = Budget::new(total, modest).with_allowance(allowance);
+        assert_eq!(take_all(&budget, 1).len(), budget.most_for_one(), "{total}, {modest}");
+    }
+}
+
+#[test]
 fn a_holder_leaves_a_quarter_of_each_ceiling_and_of_the_whole() {
     let parts = Budget::in_parts(200, 0, [0; 3]).map(|part| part.at_most(100));
     let take = |part: &Budget<u8>, holder| {

@@ -55,6 +55,7 @@ pub(crate) async fn open_log(options: &MetadataOptions) -> Result<Log, StartErro
     let mut log = LogOptions::new(options.cluster, options.node, draw, report);
     log.allow_empty = options.first_start;
     log.segment_bytes_max = options.log_segment_bytes;
+    log.cache_bytes_max = options.log_cache_bytes;
     log.kept_bytes_max = options.log_kept_bytes;
     let shown = options.data_dir.join("log").display().to_string();
     let options = options.clone();
