@@ -103,7 +103,8 @@ impl ManualCluster {
     pub fn init(&self, index: usize) -> CommandOutput {
         let password = self.folder.path().join("password").display().to_string();
         let words = ["init", "--admin-password-file", &password];
-        self.skep(index, &[words.as_slice(), encryption_flag().as_slice()].concat())
+        let encryption = encryption_flag().map(|flag| [flag, "--throwaway"]);
+        self.skep(index, &[words.as_slice(), encryption.as_slice().as_flattened()].concat())
     }
 
     /// Runs `skep join` on a node.

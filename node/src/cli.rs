@@ -47,6 +47,7 @@ mod workspace;
 use std::process::ExitCode;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
+use rustix::process::{Resource, Rlimit, setrlimit};
 use std::path::PathBuf;
 
 use crate::config::{Config, Overrides};
@@ -161,6 +162,8 @@ pub fn command() -> clap::Command {
 
 /// Parses the process's arguments and runs the command.
 pub fn run() -> ExitCode {
+    // A core dump would hold the master key. Lowering a limit cannot fail.
+    let _lowered = setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) });
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => {

@@ -49,9 +49,11 @@ mod whole_shard;
 mod writer;
 
 use std::convert::Infallible;
-use std::fs::File;
+use std::fs::{File, Permissions};
 use std::io;
 use std::ops::Range;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
@@ -137,6 +139,7 @@ impl DeviceStore {
         }
         options.segment_bytes = options.segment_bytes_on(options.files.space(folder).map_err(io)?);
         let lock = admit(&options, key.as_ref())?;
+        close_subfolders(folder);
         let files = Arc::clone(&options.files);
         let segments =
             SegmentSet::list(folder, options.identity, files, options.open_files_max, key)
@@ -150,6 +153,8 @@ impl DeviceStore {
                     let _best_effort = recovery::mark_for_rebuild(folder);
                 }
             })?;
+        // Recovery may have created the index.
+        close_subfolders(folder);
         let shared = Arc::new(DeviceContext::new(DeviceParts {
             folder: folder.to_owned(),
             identity: options.identity,
@@ -416,6 +421,21 @@ fn admit(options: &DeviceOptions, key: Option<&DiskKey>) -> Result<File, OpenErr
     identity::check(folder, *identity)?;
     identity::compare_keys(folder, identity::fingerprint(folder)?, key)?;
     Ok(lock)
+}
+
+/// Closes a device's subfolders to other users, because its own folder may be an open mount point.
+/// The group keeps its access, which Kubernetes needs.
+fn close_subfolders(folder: &Path) {
+    for name in [SEGMENT_FOLDER, recovery::INDEX_FOLDER, RECORDS_FOLDER] {
+        let path = folder.join(name);
+        let Ok(mode) = path.metadata().map(|it| it.permissions().mode()) else { continue };
+        let closed = mode & !0o007;
+        if closed != mode
+            && let Err(error) = std::fs::set_permissions(&path, Permissions::from_mode(closed))
+        {
+            tracing::warn!(%error, "other users can read {}; run `chmod o=` on it", path.display());
+        }
+    }
 }
 
 /// Starts the threads.

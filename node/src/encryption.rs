@@ -143,6 +143,13 @@ pub(crate) fn exposed_key<'a>(
     ))
 }
 
+/// Refuses to begin encrypting with a key that would lie on a disk that it should protect. Blocks.
+pub(crate) fn require_key_apart(config: &Config) -> Result<(), String> {
+    let devices = config.devices.iter().map(|device| device.path.as_path());
+    let Some(advice) = exposed_key(config, devices) else { return Ok(()) };
+    Err(format!("nothing was changed, because {advice}; then run this command again"))
+}
+
 fn load(folder: &Path, key_file: &Path) -> Result<MasterKey, UnlockError> {
     MasterKey::load(key_file)
         .map_err(|source| UnlockError::NoKey { folder: folder.to_owned(), source })

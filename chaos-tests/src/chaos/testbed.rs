@@ -93,7 +93,7 @@ impl Testbed {
         )?;
         if self.hosts.is_empty() {
             host.write("password", PASSWORD)?;
-            let encrypt = if self.is_encrypted { " --encrypt" } else { "" };
+            let encrypt = if self.is_encrypted { " --encrypt --throwaway" } else { "" };
             let spread = if self.is_spread { " --spread" } else { "" };
             host.skep(&format!("init --admin-password-file password{spread}{encrypt}")).await?;
         } else {

@@ -179,6 +179,8 @@ async fn the_audit_names_the_operator(operator: &Operator, bob: &Client) {
     operator.shows("audit search +UserName:bob", &["clear?[2J"]);
     let file = operator.0.folder().join("audit.csv");
     operator.run(&format!("audit export {} +Action:create-link", file.display()));
+    let mode = std::os::unix::fs::MetadataExt::mode(&file.metadata().expect("it exists"));
+    assert_eq!(mode & 0o777, 0o600, "only its owner reads the export");
     let exported = std::fs::read_to_string(file).expect("the export was written");
     assert_eq!(exported.lines().count(), 3, "a heading and two links:\n{exported}");
 }

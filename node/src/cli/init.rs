@@ -45,9 +45,13 @@ pub(super) struct InitArguments {
     #[arg(long)]
     spread: bool,
     /// Encrypts all that the cluster stores, also on the nodes that join it. Without the master key
-    /// or the recovery sheet, all files are then lost.
+    /// or the recovery sheet, all files are then lost. The key file must not share a file system
+    /// with the data folder or a device.
     #[arg(long)]
     encrypt: bool,
+    /// Accepts a key beside the data, for a cluster that is only tried out (set by `skep dev`).
+    #[arg(long, hide = true)]
+    throwaway: bool,
 }
 
 /// The value of `--profile`.
@@ -87,6 +91,9 @@ pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
     let config = arguments.source.load()?;
     let devices: Vec<_> = config.devices.iter().map(|device| device.path.as_path()).collect();
     check_apart(&devices).map_err(|refusal| CliError::usage(refusal.to_string()))?;
+    if arguments.encrypt && !arguments.throwaway {
+        crate::encryption::require_key_apart(&config).map_err(CliError::usage)?;
+    }
     let (admin_password, generated) = match &arguments.admin_password_file {
         Some(path) => (read_secret(path)?, false),
         None => (password::generate(), true),
@@ -114,9 +121,6 @@ pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
         output::note(
             "the cluster is encrypted: if its key and this sheet are lost, so are all files",
         );
-        if let Some(advice) = crate::encryption::exposed_key(&config, devices.into_iter()) {
-            output::note(&advice);
-        }
     }
     output::note(&config.lone_node_warning());
     super::config_file::note_file_systems(&config);

@@ -197,7 +197,7 @@ pub(super) async fn init(
 ) -> Result<(), DevError> {
     let password_file = node.config_file.with_file_name("admin-password");
     durable_file::write(&password_file, plan.admin_password.as_bytes(), MODE_SECRET)?;
-    let mut command = skep(&["init", "--config"])?;
+    let mut command = skep(&["init", "--throwaway", "--config"])?;
     command
         .arg(&node.config_file)
         .arg("--admin-password-file")

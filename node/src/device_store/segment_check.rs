@@ -60,6 +60,7 @@ fn restore(shared: &DeviceContext, segment: &Segment, path: &Path) -> io::Result
     }
     let (folder, temporary) = (path.with_file_name(""), path.with_extension("seg.tmp"));
     std::fs::create_dir_all(&folder)?;
+    super::close_subfolders(&shared.folder);
     let (copy, length) = (shared.files.create(&temporary)?, segment.file.length()?);
     copy.set_length(length)?;
     let mut offset = 0;

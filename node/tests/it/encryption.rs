@@ -19,11 +19,16 @@ const CONFIG: &str = "[node]\nname = \"n1\"\ndata_dir = \"@/node\"\nmaster_key_f
 struct EncryptedNode(TempDir);
 
 impl EncryptedNode {
-    fn new() -> Self {
+    fn configured() -> Self {
         let node = Self(TempDir::new().unwrap());
         let config = CONFIG.replace('@', node.0.path().to_str().unwrap());
         fs::write(node.path("skep.toml"), config).unwrap();
-        fs::write(node.path("printed"), node.run("init --encrypt").unwrap()).unwrap();
+        node
+    }
+
+    fn new() -> Self {
+        let node = Self::configured();
+        fs::write(node.path("printed"), node.run("init --encrypt --throwaway").unwrap()).unwrap();
         node.run("backup rows --offline").unwrap();
         node
     }
@@ -52,6 +57,16 @@ fn times_below(path: &Path) -> BTreeMap<PathBuf, SystemTime> {
     let children = fs::read_dir(path).into_iter().flatten();
     let own = (path.to_owned(), path.metadata().unwrap().modified().unwrap());
     children.flat_map(|child| times_below(&child.unwrap().path())).chain([own]).collect()
+}
+
+#[test]
+fn init_refuses_a_key_on_the_file_system_of_the_data_or_of_a_device() {
+    let node = EncryptedNode::configured();
+    let other = tempfile::tempdir_in("/dev/shm").unwrap();
+    let elsewhere = |key: &str| format!("init --encrypt --set {key}={}/it", other.path().display());
+    node.refuses_unchanged("init --encrypt", "/node, so that disk is enough");
+    node.refuses_unchanged(&elsewhere("node.data_dir"), "/d1, so that disk is enough");
+    node.run(&elsewhere("node.master_key_file")).unwrap();
 }
 
 #[test]

@@ -48,7 +48,13 @@ async fn a_restore_encrypts_and_joiners_and_later_restores_inherit_that() {
     search(&site, &["n1"]).assert_all(&[]);
 
     site.lose_everything();
-    site.run("restore-cluster --from to --sheet sheet --yes --encrypt");
+    let restore = "restore-cluster --from to --sheet sheet --yes --encrypt";
+    site.refuses(restore, "master.key shares a file system");
+    assert!(!site.path("n2/master.key").exists());
+    let keys = tempfile::tempdir_in("/dev/shm").unwrap();
+    site.run(&format!("{restore} --set node.master_key_file={}/key", keys.path().display()));
+    // A start accepts the key anywhere.
+    site.run("key import --sheet sheet");
     site.cluster.start(1).await;
     site.run("backup fill to");
     markers::read_back(&site.cluster.client(1)).await;
@@ -80,7 +86,7 @@ async fn no_marker_is_left_after_a_snapshot_a_repair_and_a_killed_backup() {
     search(&plain, &["to", "scratch"]).assert_none();
     drop(plain);
 
-    let mut site = live_through_faults(" --encrypt").await;
+    let mut site = live_through_faults(" --encrypt --throwaway").await;
     search(&site, &folders).assert_none();
     for node in 0..3 {
         fs::remove_dir_all(site.cluster.folder(node).join("node")).unwrap();
@@ -133,7 +139,7 @@ async fn live_through_faults(flags: &str) -> BackupSite {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_search_index_is_rebuilt() {
-    let mut site = start(" --encrypt").await;
+    let mut site = start(" --encrypt --throwaway").await;
     markers::write_files(&site.cluster.client(0)).await;
     markers::read_back(&site.cluster.client(0)).await;
     let log = site.cluster.log_file(0);

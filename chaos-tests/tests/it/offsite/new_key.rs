@@ -1,6 +1,7 @@
 //! A restore with a new key keeps the files and people's secrets, and shuts out the old key.
 
 use std::fs;
+use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 use reqwest::Method;
@@ -31,7 +32,8 @@ async fn everything_returns_and_the_old_key_is_shut_out() {
     site.lose_everything();
 
     let seed = configure_join_secret(&site);
-    let exposed = restore_after_mistakes(&site);
+    let keys = tempfile::tempdir_in("/dev/shm").unwrap();
+    let exposed = restore_after_mistakes(&site, &keys.path().join("master.key"));
     assert_eq!(exposed["second_factors"], json!(["ana"]));
     assert_eq!(exposed["s3_keys"], json!([pair["access_key"]]));
     site.cluster.start(1).await;
@@ -75,12 +77,15 @@ async fn everything_returns_and_the_old_key_is_shut_out() {
 }
 
 /// Restores twice, saves the sheet as `new-sheet`, and returns the list of exposed secrets.
-fn restore_after_mistakes(site: &BackupSite) -> Value {
-    let key_file = site.path("n2/master.key");
+fn restore_after_mistakes(site: &BackupSite, key_file: &Path) -> Value {
+    let config = fs::read_to_string(site.path("n2/skep.toml")).unwrap();
+    let beside_data = site.path("n2/master.key");
+    let config = config.replace(beside_data.to_str().unwrap(), key_file.to_str().unwrap());
+    fs::write(site.path("n2/skep.toml"), config).unwrap();
     site.refuses("restore-cluster --from old --new-key --yes", "--sheet");
     site.run("key import --sheet sheet");
     site.refuses(RESTORE, "never overwritten");
-    fs::remove_file(&key_file).unwrap();
+    fs::remove_file(key_file).unwrap();
     site.refuses(&format!("{RESTORE} --set rpc.join_secret_file=absent/secret"), "must change");
     site.run(RESTORE.trim_end_matches(" --yes"));
     assert!(!key_file.exists());

@@ -29,7 +29,8 @@ async fn old_and_new_processors_read_each_others_bytes() {
     for index in 0..3 {
         cluster.configure(false);
         let output = match index {
-            0 => cluster.skep(0, &["init", "--encrypt", "--admin-password-file", &password]),
+            0 => cluster
+                .skep(0, &["init", "--encrypt", "--throwaway", "--admin-password-file", &password]),
             _ => cluster.join(index, &cluster.skep(0, &["join-token"]).into_stdout().unwrap()),
         };
         output.into_stdout().unwrap();

@@ -62,6 +62,9 @@ impl OffsiteRestore<'_> {
         let (summary, meter) = (&manifest.summary, WorkMeter::default());
         let encrypted = self.encrypt || manifest.encrypted;
         first_node::require_empty(config)?;
+        if self.encrypt && !manifest.encrypted {
+            crate::encryption::require_key_apart(config).map_err(CliError::usage)?;
+        }
         self.check_key(config, &master)?;
         let work = options.watch(&meter, async {
             let catalog = Catalog::load(&target, &options.scratch_or_temporary(), &meter).await?;

@@ -1,6 +1,9 @@
 //! `skep audit`: searches and exports the audit log.
 
-use std::path::PathBuf;
+use std::fs::{OpenOptions, Permissions};
+use std::io::{self, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -9,6 +12,7 @@ use super::rest::{RestTarget, items};
 use super::table::{Column, moment, text};
 use super::{DAY_SECONDS, now_seconds};
 use crate::cli::errors::CliError;
+use crate::durable_file::MODE_SECRET;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -94,13 +98,24 @@ pub(in crate::cli) fn run(arguments: &AuditArguments) -> Result<(), CliError> {
             request["Format"] = json!(if is_workbook { "XLSX" } else { "CSV" });
             let bytes = selection.target.fetch("POST /a/log/audit/export", &request)?;
             let name = file.display().to_string();
-            std::fs::write(file, &bytes)
+            write_private(file, &bytes)
                 .map_err(|error| CliError::failed(format!("cannot write {name}: {error}")))?;
             let written = json!({"File": name, "Size": bytes.len()});
             selection.target.report(&written, &format!("wrote {name}"));
         }
     }
     Ok(())
+}
+
+/// Writes a file that only its owner can read. The path may also be a pipe, such as `/dev/stdout`.
+fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file =
+        OpenOptions::new().write(true).create(true).truncate(true).mode(MODE_SECRET).open(path)?;
+    if file.metadata()?.is_file() {
+        // The file may have existed. Some file systems have no modes.
+        let _best_effort = file.set_permissions(Permissions::from_mode(MODE_SECRET));
+    }
+    file.write_all(bytes)
 }
 
 impl AuditSelection {

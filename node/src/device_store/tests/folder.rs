@@ -20,6 +20,21 @@ async fn closed() -> TestDevice {
 }
 
 #[tokio::test]
+async fn subfolders_are_closed_to_others_but_not_to_the_group() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let bench = closed().await;
+    let folders = ["segments", "index"].map(|name| bench.folder.path().join(name));
+    let modes = || folders.each_ref().map(|it| it.metadata().unwrap().permissions().mode());
+    assert_eq!(modes().map(|mode| mode & 0o007), [0; 2]);
+    for folder in &folders {
+        std::fs::set_permissions(folder, std::fs::Permissions::from_mode(0o2775)).unwrap();
+    }
+    bench.open().close().await.expect("closed");
+    assert_eq!(modes().map(|mode| mode & 0o7777), [0o2770; 2]);
+}
+
+#[tokio::test]
 async fn other_folders_are_refused() {
     let bench = TestDevice::new();
     let not_asked_for = DeviceOptions { initialize: false, ..bench.options() };
