@@ -166,6 +166,7 @@ restore_cluster() {
         ${SKEP_ENCRYPT:+--encrypt} ${SKEP_RESTORE_FLAGS:-} >&2
     case ${SKEP_RESTORE_FLAGS:-} in *--new-key*) sheet=" --sheet $SKEP_SHEET_FILE" ;; esac
     echo "once all nodes have joined, run: skep backup fill $SKEP_RESTORE_FROM${sheet:-}" >&2
+    echo "unless this is a drill, also: skep worker resume mail (and webhooks, backup)" >&2
 }
 
 # Prints a path if it exists, and otherwise the nearest folder above it that does.

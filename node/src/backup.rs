@@ -12,6 +12,7 @@ pub(crate) mod folder;
 mod inventory;
 pub(crate) mod lost_data_folder;
 pub(crate) mod message_file;
+mod newer_spares;
 pub(crate) mod offline;
 pub(crate) mod offsite;
 pub(crate) mod prepare;
@@ -85,6 +86,14 @@ pub(crate) enum BackupError {
          Otherwise only an earlier backup helps: see `skep restore-cluster --help`"
     )]
     NoSpare,
+    #[error(
+        "nothing was changed, because the devices hold spare copies of the metadata that are newer \
+         than this backup. A restore replaces them, and so loses the changes since the backup. To \
+         keep those, run `skep backup NEW_DIR --offline --config {}`, and restore NEW_DIR. To go \
+         back to this backup, repeat the command with --force",
+        .0.display()
+    )]
+    NewerSpares(PathBuf),
     #[error(transparent)]
     File(#[from] FileError),
     #[error(transparent)]

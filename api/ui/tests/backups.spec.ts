@@ -24,6 +24,7 @@ test('a backup is started, fails, and is followed to its success @long', async (
   await admin.put('common-files/large', randomBytes(1_500_000));
   await signIn(page, admin, '/admin/backups');
   await expect(region('Schedule')).toContainText('No backups are scheduled.');
+  await expect(region('Recovery sheet')).toContainText('skep key export');
 
   const target = test.info().outputPath('target');
   const later = new Date(Date.now() + 12 * 3600_000).toISOString().slice(11, 16);

@@ -13,7 +13,9 @@ mod memory;
 mod mistakes;
 mod new_key;
 mod outages;
+mod side_by_side;
 mod stand_in;
+mod unmounted;
 mod writer;
 
 use std::fs;
@@ -69,6 +71,13 @@ impl BackupSite {
         let next = self.configure();
         (self.first..next).for_each(|index| self.cluster.destroy(index));
         self.first = next;
+    }
+
+    /// Declares a restored cluster to be no drill.
+    fn resume(&self) {
+        for worker in ["mail", "webhooks", "backup"] {
+            self.run(&format!("worker resume {worker}"));
+        }
     }
 
     fn path(&self, name: &str) -> PathBuf {

@@ -53,9 +53,11 @@ impl AdminParts {
             let groups = sources(&call.view, node)?;
             let fingerprint = fingerprint(&call.view, now_micros)?;
             let rights_revision = call.view.rights_revision()?;
-            let record = call.view.cluster()?.and_then(|cluster| cluster.backup);
-            let awaits_contents = record.is_some_and(|record| record.awaits_contents);
+            let record = call.view.cluster()?.unwrap_or_default();
+            let awaits_contents = record.backup.is_some_and(|backup| backup.awaits_contents);
+            let paused = record.workers.into_iter().filter(|(_, worker)| worker.paused);
             Ok(PlanBackupReply {
+                paused_workers: paused.map(|(name, _)| name).collect(),
                 awaits_contents,
                 cluster,
                 groups,

@@ -20,6 +20,7 @@ pub(crate) mod first_node;
 mod index_cache;
 pub(crate) mod key;
 pub(crate) mod key_change;
+pub(crate) mod known_folders;
 pub(crate) mod limits;
 pub(crate) mod location;
 pub(crate) mod lock;

@@ -14,7 +14,7 @@ use skep_metadata::keys::KeyKind;
 use skep_metadata::store::{Changes, MemoryStore, StateStore};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{DeviceRecord, DeviceState, NodeRecord, NodeState};
-use skep_placement::ids::{BootNumber, ClusterId, Generation, GroupId, RaftId};
+use skep_placement::ids::{BootNumber, ClusterId, Generation, GroupId, NodeId, RaftId};
 use skep_raft::consensus::recovery::from_backup::await_adoption;
 
 use super::BackupError;
@@ -45,8 +45,13 @@ const INDEX_CACHE_BYTES: usize = 16 << 20;
 /// A configured folder and the device in it.
 type FoundDevice<'a> = (&'a DeviceConfig, DeviceIdentity);
 
-/// Prepares the configured node, and returns the path of its inventory.
-pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf, BackupError> {
+/// Prepares the configured node, and returns the path of its inventory. `force` gives up the spares
+/// that are newer than the backup.
+pub(crate) async fn prepare(
+    config: &Config,
+    backup: &Backup,
+    force: bool,
+) -> Result<PathBuf, BackupError> {
     let folder = lock_unused(config)?;
     let master = MasterKey::load(&config.node.master_key_file)?;
     let cluster = master.cluster();
@@ -72,6 +77,10 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
         node: NodeRecord { id: node.0, ..node_record(config, known, made_at) },
         devices: Vec::new(),
     };
+    let identity = restored_identity(cluster, &head);
+    if !force {
+        super::newer_spares::refuse(config, backup, identity, key.as_ref())?;
+    }
     for (device, identity) in &devices {
         let (id, state) = (identity.device.0, DeviceState::Active.into());
         let new = device_record(node, weigh(device)?, device);
@@ -85,16 +94,6 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
     let unfinished = inventories.join(format!("node-{node}-{made_at}.unfinished"));
     let file = MessageWriter::create(unfinished.clone(), backup.file_key.as_ref())?;
     write_inventory(file, &head, &devices, key.as_ref()).await?;
-    // Use the current time as the Raft id and as the generation, so that both are higher than any
-    // in the lost cluster. Calls that still use the old values are then refused.
-    let identity = StoredIdentity {
-        cluster,
-        node,
-        system_raft_id: RaftId(made_at),
-        system_generation: Generation(made_at),
-        membership: MembershipStage::Joined,
-        boot: BootNumber(head.node.boot),
-    };
     write_data_folder(&folder, identity, &authority, key.is_some().then_some(&master), &devices)?;
     for device in &added {
         DeviceFolders::load(folder.path())?.set_added(&device.path)?;
@@ -105,6 +104,19 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
         .and_then(|()| durable_file::sync_folder(&inventories))
         .map_err(FileError::at("write", &path))?;
     Ok(path)
+}
+
+/// Uses the current time as the Raft id and as the generation, so that both are higher than any in
+/// the lost cluster. Calls that still use the old values are then refused.
+fn restored_identity(cluster: ClusterId, head: &InventoryHead) -> StoredIdentity {
+    StoredIdentity {
+        cluster,
+        node: NodeId(head.node.id),
+        system_raft_id: RaftId(head.made_at),
+        system_generation: Generation(head.made_at),
+        membership: MembershipStage::Joined,
+        boot: BootNumber(head.node.boot),
+    }
 }
 
 /// Locks the data folder, which must be empty or hold a restore that has never been started.
@@ -120,9 +132,18 @@ pub(super) fn lock_unused(config: &Config) -> Result<DataFolder, BackupError> {
 
 /// Reads the backup's records of the cluster, its nodes and its devices.
 pub(super) fn cluster_map(backup: &Backup) -> Result<SystemView, BackupError> {
-    let kinds = [KeyKind::Cluster, KeyKind::Node, KeyKind::Device].map(KeyKind::number);
+    read_kinds(backup, GroupId::SYSTEM, &[KeyKind::Cluster, KeyKind::Node, KeyKind::Device])
+}
+
+/// Reads some kinds of a group's rows into memory.
+pub(super) fn read_kinds(
+    backup: &Backup,
+    group: GroupId,
+    kinds: &[KeyKind],
+) -> Result<SystemView, BackupError> {
+    let kinds: Vec<u8> = kinds.iter().copied().map(KeyKind::number).collect();
     let store = MemoryStore::new();
-    backup.read_rows(GroupId::SYSTEM, |page| {
+    backup.read_rows(group, |page| {
         let mut kept = Changes::new();
         for (family, key, value) in page.iter() {
             if key.first().is_some_and(|kind| kinds.contains(kind)) {

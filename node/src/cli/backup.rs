@@ -4,6 +4,7 @@
 pub(super) mod access;
 mod calls;
 mod commands;
+mod destination;
 mod display;
 mod fill;
 mod inspect;
@@ -42,7 +43,7 @@ const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(32);
 
 const AFTER_HELP: &str = "\
 The commands work on off-site backups, which are encrypted and hold everything. Their target and
-the recovery sheet are enough for `skep restore-cluster --from TARGET`.
+the recovery sheet (`skep key export`) are enough for `skep restore-cluster --from TARGET`.
 
 `skep backup DIR` writes only users, rights, folders, versions and the files of up to 4 KiB,
 unencrypted unless the cluster is encrypted. To restore that, you also need the cluster's disks.
@@ -117,6 +118,7 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
     backup.finish()?;
     output::line(format!("the backup in {} is complete", folder.display()));
     output::line("it has no contents of files above 4 KiB; `skep backup run` copies those too");
+    output::line(destination::SHEET_NOTE);
     Ok(())
 }
 

@@ -22,6 +22,7 @@ Onto empty nodes, from an off-site backup:
   1. On one node, run this command with --from TARGET --sheet FILE --yes instead of `skep init`.
   2. Start it, and add any number of nodes with `skep join`.
   3. Run `skep backup fill TARGET`, which restores the contents.
+  4. Unless this is a drill, run `skep worker resume NAME` for mail, webhooks and backup.
 
 Beside surviving disks, from the metadata in DIR:
   1. Stop every node, and move away what is left of its data folder (node.data_dir).
@@ -66,12 +67,13 @@ pub(super) struct RestoreClusterArguments {
     #[command(flatten)]
     source: ConfigSource,
     /// Restores this node's identity, and lists its shards in DIR/inventories.
-    #[arg(long, conflicts_with_all = ["yes", "force"])]
+    #[arg(long, conflicts_with = "yes")]
     prepare: bool,
     /// Performs the restore; without this flag, the command is a dry run.
     #[arg(long)]
     yes: bool,
-    /// Accepts that the listed devices and file versions are lost.
+    /// Accepts that the listed devices and file versions are lost. With --prepare, it gives up only
+    /// the spare copies of the metadata that are newer than the backup.
     #[arg(long)]
     force: bool,
 }
@@ -98,7 +100,7 @@ pub(super) fn run(arguments: &RestoreClusterArguments) -> Result<(), CliError> {
     if !arguments.prepare {
         return block_on(restore(arguments, &config, &backup));
     }
-    let inventory = block_on(async { Ok(prepare(&config, &backup).await?) })?;
+    let inventory = block_on(async { Ok(prepare(&config, &backup, arguments.force).await?) })?;
     output::line(format!(
         "wrote {}\nnext: prepare the other nodes, collect their inventories in that folder on one \
          machine, and run the command there without --prepare",

@@ -62,7 +62,10 @@ impl ActionRequest<'_> {
 
     /// Refuses to restrain a worker that would continue on the nodes of the previous release.
     pub(super) fn check_obeys(&self, worker: &str) -> Result<(), Failure> {
-        let is_new = matches!(parse(worker)?, WorkerName::Scanning | WorkerName::Webhooks);
+        let is_new = matches!(
+            parse(worker)?,
+            WorkerName::Scanning | WorkerName::Webhooks | WorkerName::Backup
+        );
         if is_new && self.view.level()? < Level::FIVE {
             let why = format!(
                 "the worker {worker} obeys pauses and limits only after the upgrade; `skep \

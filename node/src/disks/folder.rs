@@ -151,7 +151,7 @@ pub(crate) fn mount_point(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Resolves the symbolic links in the part of a path that exists.
-pub(super) fn resolved(path: &Path) -> PathBuf {
+pub(crate) fn resolved(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_missing| match (path.parent(), path.file_name()) {
         (Some(parent), Some(name)) => resolved(parent).join(name),
         _ => path.to_owned(),

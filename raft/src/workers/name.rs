@@ -84,6 +84,8 @@ workers! {
     Scanning = "scanning", Items, 0;
     /// Posts changes to the receivers of webhooks.
     Webhooks = "webhooks", Items, 0;
+    /// Starts the scheduled off-site backups.
+    Backup = "backup", Items, 0;
 }
 
 /// The unit in which a worker measures its work.

@@ -5,6 +5,7 @@
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{NodeState, RequestBackup, backup_command};
 use skep_placement::ids::NodeId;
+use skep_raft::workers::WorkerName;
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
@@ -28,6 +29,9 @@ pub(crate) async fn request(
             "the node that wrote this folder was removed; run `skep backup schedule TARGET` on \
              another node",
         );
+    }
+    if service.metadata().worker(WorkerName::Backup).is_paused() {
+        return refuse("backups are paused; `skep worker resume backup` lets them continue");
     }
     // The scheduler follows the cluster's time, and stamps stay ahead of it after a wrong clock.
     let at = service.metadata().cluster_time().unwrap_or_else(|| service.now_micros());

@@ -1,4 +1,4 @@
-//! A single node without a backup loses the disk that has its data folder and one of its devices.
+//! A single node with an old backup loses the disk that has its data folder and one of its devices.
 
 use std::fs;
 use std::path::Path;
@@ -49,6 +49,7 @@ async fn a_single_node_is_restored_from_its_devices_alone() {
     fs::write(own.join("skep.toml"), config).unwrap();
     cluster.init(0).into_stdout().unwrap();
     cluster.start(0).await;
+    skep(&cluster, 0, "backup @older").into_stdout().unwrap();
     // The files must reach the spares by a renewal.
     await_spares(&cluster).await;
     for length in [100, 10_000, 300_000] {
@@ -67,6 +68,7 @@ async fn a_single_node_is_restored_from_its_devices_alone() {
         fs::create_dir(own.join(name)).unwrap();
     }
 
+    refused(&cluster, 0, "restore-cluster @older --prepare", "`skep backup NEW_DIR --offline");
     for command in ["node", "status", "init"] {
         refused(&cluster, 0, command, "run `skep backup DIR --offline");
     }
@@ -75,6 +77,8 @@ async fn a_single_node_is_restored_from_its_devices_alone() {
     for words in ["only the spare copies", "pydiods1: as of 20", "lacks any changes after"] {
         assert!(report.contains(words) && !report.contains("EMPTY"), "{report}");
     }
+    run("restore-cluster @older --prepare --force");
+    refused(&cluster, 0, "restore-cluster @older --yes", "missing devices: 1");
     run("restore-cluster @backup --prepare");
     refused(&cluster, 0, "restore-cluster @backup --yes", "devices: 1, unreadable versions: 0");
     run("restore-cluster @backup --yes --force");

@@ -34,7 +34,7 @@ async fn the_shards_of_a_lost_datasource_need_their_own_purge() {
     store(&mut Oracle::default(), &cluster, "/newer/lost", 20_000).await;
     cluster.kill(0);
     fs::remove_dir_all(cluster.folder(0).join("node")).unwrap();
-    succeeds(&cluster, 0, "restore-cluster @backup --prepare").await;
+    succeeds(&cluster, 0, "restore-cluster @backup --prepare --force").await;
     succeeds(&cluster, 0, "restore-cluster @backup --yes").await;
     cluster.start(0).await;
     for line in ["purge --yes", "purge --unknown-shards", "worker resume sweep"] {

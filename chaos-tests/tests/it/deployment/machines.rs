@@ -74,7 +74,7 @@ async fn a_restore_finds_a_replacement_that_the_configuration_lacks() {
     settled(&cluster, 1, |status| status["advice"].to_string().contains("still names")).await;
     here("skep backup ./saved");
     cluster.kill(0);
-    here("rm -r node d1 && skep restore-cluster saved --prepare");
+    here("rm -r node d1 && skep restore-cluster saved --prepare --force");
     here("skep restore-cluster saved --yes");
     cluster.start(0).await;
     oracle.check(&cluster.client(0)).await;

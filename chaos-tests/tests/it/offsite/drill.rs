@@ -52,6 +52,7 @@ async fn three_nodes_under_load_are_restored_onto_four() {
     let visit = site.cluster.client(5).anonymous(Method::POST, &url).send().await.unwrap();
     assert!(visit.bytes().await.unwrap() == contents(VERSIONS[3]), "the link serves its file");
     site.run("debug check");
+    site.resume();
     assert_eq!(site.json("backup run to")["copied_chunks"], 0);
 }
 

@@ -59,6 +59,7 @@ async fn a_restore_encrypts_and_joiners_and_later_restores_inherit_that() {
     site.run("backup fill to");
     markers::read_back(&site.cluster.client(1)).await;
     site.run("audit export audit.xlsx --days 1");
+    site.resume();
     site.run("backup run to");
     let advice = site.json("status")["advice"].to_string();
     assert!(advice.contains("master.key shares a file system"), "{advice}");

@@ -53,7 +53,8 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     damage_fails_a_fill_that_can_be_repeated(&site);
     let restored = site.cluster.client(site.first).get("/common-files/large").await;
     assert!(restored.unwrap().unwrap() == contents(300_000), "the restored file differs");
-    assert!(!site.run("status").contains("is paused"));
+    site.resume();
+    assert!(!site.run("status --json").contains("is paused"));
     site.run("debug check");
 }
 

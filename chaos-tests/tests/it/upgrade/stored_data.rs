@@ -125,6 +125,7 @@ async fn the_off_site_backup_of_each_release_is_restored_whole() {
         assert_eq!(json(&cluster, 0, "upgrade status").await["level"], first_level(release));
         assert_eq!(json(&cluster, 0, "upgrade finish").await["level"], newest_level());
         succeeds(&cluster, 0, "debug check").await;
+        succeeds(&cluster, 0, "worker resume backup").await;
         assert_eq!(json(&cluster, 0, "backup run off-site").await["copied_chunks"], 0);
     }
 }

@@ -80,6 +80,13 @@ pub(crate) enum OffsiteError {
     #[error("{} is not empty, and nothing is ever overwritten; use an empty folder", .0.display())]
     NotEmpty(PathBuf),
     #[error(
+        "{} is not empty: it is a device, which may hold newer files than the backup. If only its \
+         node's data folder is lost, `skep backup DIR --offline` can save them. Otherwise use an \
+         empty folder",
+        .0.display()
+    )]
+    HoldsDevice(PathBuf),
+    #[error(
         "this node holds an earlier restore with another master key. To continue that one, use \
          --new-key only if it did. To give up its data, move {} to a safe place, empty \
          {folders}, and repeat this command",

@@ -3,8 +3,9 @@
 //! This is a restore beside surviving disks in which no disk has survived, so every chunk is
 //! unreadable at first. Other nodes join as usual, and `skep backup fill` then stores the chunks.
 //!
-//! Invariant: the new cluster knows neither the old nodes' addresses nor the schedule, so a drill
-//! cannot disturb the original cluster or its backups.
+//! Invariant: the new cluster knows neither the old nodes' addresses nor the schedule, and its
+//! [`OUTWARD_WORKERS`] are paused. So a drill cannot disturb the original cluster, its backups, its
+//! users or its webhooks' receivers.
 
 use std::sync::Arc;
 
@@ -17,6 +18,7 @@ use skep_metadata::state::restored::WORKERS_AWAITING_CONTENTS;
 use skep_metadata::store::StateError;
 use skep_metadata::wire::meta::v1::{BackupRecord, ClusterRecord, NodeRecord};
 use skep_placement::ids::{ClusterId, DeviceId, GroupId, NodeId};
+use skep_raft::workers::WorkerName;
 
 use super::catalog::Catalog;
 use super::errors::OffsiteError;
@@ -36,6 +38,9 @@ use crate::device_store::{
 };
 use crate::durable_file::{self, FileError};
 
+/// The workers that act outside the cluster. They stay paused until an operator resumes them.
+pub(crate) const OUTWARD_WORKERS: [WorkerName; 3] =
+    [WorkerName::Mail, WorkerName::Webhooks, WorkerName::Backup];
 /// The number of node and device ids that the old cluster may have used after the backup.
 const SKIPPED_IDS: u64 = 1_000;
 const INDEX_CACHE_BYTES: usize = 1 << 20;
@@ -46,6 +51,9 @@ pub(crate) fn require_empty(config: &Config) -> Result<(), OffsiteError> {
         return Ok(());
     }
     for path in config.devices.iter().map(|device| &device.path) {
+        if matches!(identity_of(path), Ok(Some(_))) {
+            return Err(OffsiteError::HoldsDevice(path.clone()));
+        }
         if path.exists() && !is_vacant(path).map_err(FileError::at("list", path))? {
             return Err(OffsiteError::NotEmpty(path.clone()));
         }
@@ -115,8 +123,9 @@ pub(crate) async fn restore(
     meter.begin("building the node's metadata", 0);
     require_empty(config)?;
     create_devices(config, cluster, key.as_ref(), &backup).await?;
-    prepare(config, &backup).await?;
-    let staged = StagedRestore::build(config, &backup, &WORKERS_AWAITING_CONTENTS, |_, _| ());
+    prepare(config, &backup, false).await?;
+    let paused = [WORKERS_AWAITING_CONTENTS, OUTWARD_WORKERS.map(WorkerName::as_str)].concat();
+    let staged = StagedRestore::build(config, &backup, &paused, |_, _| ());
     Ok(staged.await?.commit(&backup)?)
 }
 

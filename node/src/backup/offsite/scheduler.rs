@@ -15,6 +15,7 @@ use skep_metadata::state::limits::{BACKUP_LEASE_SECONDS, BACKUP_TEXT_BYTES_MAX};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{BackupSchedule, EndBackup, backup_command};
 use skep_placement::ids::GroupId;
+use skep_raft::workers::WorkerName;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
@@ -73,11 +74,14 @@ impl BackupScheduler {
             0 => metadata.is_leader(GroupId::SYSTEM).await,
             node => node == metadata.node().0,
         };
-        if !is_own || !self.is_current(&schedule).await {
+        let worker = metadata.worker(WorkerName::Backup);
+        if !is_own || !self.is_current(&schedule).await || !worker.try_admit(1) {
             return;
         }
+        let _busy = worker.busy();
         let error = match self.back_up(&schedule).await {
             Ok(ScheduledRunEnd::Complete) => {
+                worker.done(1);
                 return tracing::info!(to = %schedule.target, "the scheduled backup is complete");
             }
             Ok(ScheduledRunEnd::Replaced) => {
@@ -87,6 +91,7 @@ impl BackupScheduler {
             Err(error) => error,
         };
         OutsideServer::BackupTarget.count_failure();
+        worker.failed(&error);
         let mut error = error.to_string();
         error.truncate(error.floor_char_boundary(BACKUP_TEXT_BYTES_MAX));
         tracing::warn!(to = %schedule.target, %error, "the scheduled backup has failed");

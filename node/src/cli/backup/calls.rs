@@ -7,6 +7,7 @@ use prost::Message;
 use skep_api::ports::Warning;
 use skep_metadata::wire::meta::v1::{BackupCommand, PlacedChunk, backup_command};
 use skep_placement::ids::GroupId;
+use skep_raft::workers::WorkerName;
 
 use crate::admin_rpc::wire::offsite_request::What;
 use crate::admin_rpc::wire::{OffsiteRequest, PlanBackupRequest};
@@ -31,6 +32,12 @@ impl BackupCalls {
                 .with_detail("no backup is made until then"));
         }
         Ok(())
+    }
+
+    pub(super) async fn is_paused(&self, worker: WorkerName) -> Result<bool, CliError> {
+        let plan =
+            self.0.ask(async |it| it.plan_backup(PlanBackupRequest::default()).await).await?;
+        Ok(plan.paused_workers.iter().any(|name| name == worker.as_str()))
     }
 
     pub(super) async fn once(&self, request: OffsiteRequest) -> Result<Option<Bytes>, CliError> {

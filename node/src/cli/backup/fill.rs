@@ -20,10 +20,12 @@ use tokio::sync::Semaphore;
 
 use super::access::{TargetOptions, read_sheet};
 use super::calls::{BackupCalls, command, request};
+use super::destination;
 use crate::admin_rpc::wire::offsite_request::What;
 use crate::admin_rpc::wire::{OffsiteRequest, PlanBackupRequest};
 use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::catalog::wanted::WantedChunk;
+use crate::backup::offsite::first_node::OUTWARD_WORKERS;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::target::IfNew;
 use crate::backup::offsite::work_meter::WorkMeter;
@@ -86,7 +88,7 @@ impl FillArguments {
         if done.missing_chunks > 0 {
             output::note(&loss);
         }
-        Ok(())
+        name_paused_workers(&calls, &config).await
     }
 
     async fn restore(
@@ -105,6 +107,7 @@ impl FillArguments {
             None => MasterKey::load(&config.node.master_key_file)?,
         };
         let target = self.options.open(location, &master, IfNew::Refuse).await?;
+        destination::remember(location, config);
         let scratch = self.options.scratch.as_ref().unwrap_or(&config.node.data_dir);
         let work = self.options.watch(&meter, async {
             let catalog = Catalog::load(&target, scratch, &meter).await?;
@@ -112,6 +115,25 @@ impl FillArguments {
         });
         work.await
     }
+}
+
+async fn name_paused_workers(calls: &BackupCalls, config: &Config) -> Result<(), CliError> {
+    let mut commands = Vec::new();
+    for worker in OUTWARD_WORKERS {
+        if calls.is_paused(worker).await? {
+            commands
+                .push(format!("  skep worker resume {worker} --config {}", config.file.display()));
+        }
+    }
+    if !commands.is_empty() {
+        output::note(&format!(
+            "a restored cluster sends no mail, posts to no webhook and makes no backup, so that a \
+             drill affects nothing else. If this is no drill, run these commands, and then `skep \
+             backup schedule TARGET`:\n{}",
+            commands.join("\n")
+        ));
+    }
+    Ok(())
 }
 
 async fn count_missing(calls: &BackupCalls, groups: &[GroupId]) -> Result<FilledChunks, CliError> {

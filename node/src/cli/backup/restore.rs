@@ -27,7 +27,8 @@ The metadata is restored. Next:
   1. Start this node.
   2. Add the other nodes with `skep join-token` and `skep join`, and start them.
   3. Run `skep backup fill TARGET`. Until it ends, files above 4 KiB cannot be read.
-  4. Unless this is a drill, run `skep backup schedule TARGET` again.";
+  4. Mail, webhooks and backups are paused. Unless this is a drill, run `skep worker resume NAME`
+     for mail, webhooks and backup, and then `skep backup schedule TARGET`.";
 
 const NEXT_STEPS_WITH_NEW_KEY: &str = "
 The metadata is restored. Next:
@@ -36,7 +37,9 @@ The metadata is restored. Next:
      the new key to whoever knows that secret.
   3. Add the other nodes with `skep join-token` and `skep join`, and start them.
   4. Run `skep backup fill TARGET --sheet OLD_SHEET`. Until then, files above 4 KiB cannot be read.
-  5. Run and schedule backups to an empty target. Keep the old sheet until one has succeeded.";
+  5. Mail, webhooks and backups are paused. Unless this is a drill, run `skep worker resume NAME`
+     for mail, webhooks and backup.
+  6. Run and schedule backups to an empty target. Keep the old sheet until one has succeeded.";
 
 /// The arguments of a restore from a target.
 pub(in crate::cli) struct OffsiteRestore<'a> {

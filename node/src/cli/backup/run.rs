@@ -9,6 +9,7 @@ use skep_metadata::wire::meta::v1::{EndBackup, RenewBackup, RunningBackup};
 
 use super::access::TargetOptions;
 use super::calls::{BackupCalls, command};
+use super::destination::{Creation, Destination, SHEET_NOTE};
 use super::download_with_retries;
 use crate::admin_rpc::wire::OffsiteRequest;
 use crate::backup::offsite::catalog::Catalog;
@@ -17,14 +18,12 @@ use crate::backup::offsite::lock::{LockHolder, TargetLock};
 use crate::backup::offsite::manifest::{BackupNumber, BackupSummary};
 use crate::backup::offsite::nearness::NearTarget;
 use crate::backup::offsite::run::BackupRun;
-use crate::backup::offsite::target::IfNew;
 use crate::backup::offsite::work_meter::{WorkMeter, WorkStep};
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, amount, output};
 use crate::config::Config;
 use crate::encryption::node_key;
-use crate::master_key::MasterKey;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -35,9 +34,12 @@ pub(super) struct BackupRunArguments {
     /// Copies at most this much per second on average, such as 20MiB.
     #[arg(long, value_name = "SIZE", value_parser = amount::size, default_value = "none")]
     limit: u64,
-    /// Fails instead of creating the target, so that a disk that is not mounted is noticed.
+    /// Fails instead of creating the target, even the first time.
     #[arg(long)]
     existing: bool,
+    /// Accepts a folder whose earlier target or disk is gone, and creates the target if needed.
+    #[arg(long, conflicts_with = "existing")]
+    new: bool,
     #[command(flatten)]
     options: TargetOptions,
     #[command(flatten)]
@@ -92,9 +94,14 @@ impl BackupRunArguments {
         calls: &BackupCalls,
         meter: &WorkMeter,
     ) -> Result<BackupSummary, CliError> {
-        let master = MasterKey::load(&config.node.master_key_file)?;
-        let if_new = if self.existing { IfNew::Refuse } else { IfNew::Create };
-        let target = self.options.open(&self.target, &master, if_new).await?;
+        let creation = match (self.existing, self.new) {
+            (true, _) => Creation::Never,
+            (_, true) => Creation::Always,
+            _ => Creation::FirstTime,
+        };
+        let destination =
+            Destination { location: &self.target, creation, options: &self.options, config, calls };
+        let target = destination.open().await?;
         let scratch = self.options.scratch.as_ref().unwrap_or(&config.node.data_dir);
         let lock = TargetLock::new(&target, LockHolder::Run);
         let work = self.options.watch(meter, async {
@@ -107,6 +114,7 @@ impl BackupRunArguments {
             let mut run = BackupRun::new(&catalog, number, &metadata, meter);
             run.bytes_per_second = self.limit;
             let summary = run.copy(calls, &lock).await?;
+            destination.require_mounted()?;
             catalog.keep_new_indexes(meter).await;
             Ok::<_, CliError>(summary)
         });
@@ -138,4 +146,5 @@ fn show(summary: &BackupSummary) {
     output::line(format!(
         "backup {id} holds {total}; copied {copied}, with {copied_chunks} of {chunks} chunks"
     ));
+    output::line(SHEET_NOTE);
 }

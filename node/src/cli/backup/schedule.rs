@@ -3,20 +3,20 @@
 use clap::Args;
 use skep_metadata::wire::meta::v1::backup_command::What;
 use skep_metadata::wire::meta::v1::{BackupSchedule, ScheduleBackups};
+use skep_raft::workers::WorkerName;
 
 use super::access::TargetOptions;
 use super::calls::{BackupCalls, command};
+use super::destination::{Creation, Destination, SHEET_NOTE};
 use super::{cluster_time, status};
 use crate::admin_rpc::wire::PlanBackupRequest;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::nearness::NearTarget;
-use crate::backup::offsite::target::IfNew;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, amount, output};
 use crate::config::Config;
 use crate::identity::require_member;
-use crate::master_key::MasterKey;
 
 const DAY_MICROS: u64 = 86_400_000_000;
 
@@ -34,6 +34,9 @@ pub(super) struct ScheduleArguments {
     /// Copies at most this much per second on average, such as 20MiB.
     #[arg(long, value_name = "SIZE", value_parser = amount::size, requires = "target")]
     limit: Option<u64>,
+    /// Accepts a folder whose earlier target or disk is gone, and creates the target if needed.
+    #[arg(long, requires = "target")]
+    new: bool,
     /// Removes the schedule, and stops its run.
     #[arg(long, conflicts_with = "target")]
     off: bool,
@@ -56,6 +59,12 @@ impl ScheduleArguments {
         }
         let found = status::fetch(&calls.0).await?;
         self.options.print(&found, || status::show(&found));
+        if self.target.is_some() {
+            output::note(SHEET_NOTE);
+        }
+        if found.schedule.is_some() && calls.is_paused(WorkerName::Backup).await? {
+            output::note("no scheduled run starts until you run `skep worker resume backup`");
+        }
         Ok(())
     }
 
@@ -67,8 +76,9 @@ impl ScheduleArguments {
         location: &TargetLocation,
     ) -> Result<BackupSchedule, CliError> {
         calls.require_contents().await?;
-        let master = MasterKey::load(&config.node.master_key_file)?;
-        let target = self.options.open(location, &master, IfNew::Create).await?;
+        let creation = if self.new { Creation::Always } else { Creation::FirstTime };
+        let destination = Destination { location, creation, options: &self.options, config, calls };
+        let target = destination.open().await?;
         let scratch = self.options.scratch.as_ref().and_then(|it| std::path::absolute(it).ok());
         if let Some(near) = NearTarget::find(location, config) {
             output::note(&near.warning());

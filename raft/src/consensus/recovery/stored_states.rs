@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use skep_metadata::store::{Changes, ReadState};
+use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{GroupId, RaftId, Stamp};
 
 use crate::consensus::context::replica_folder;
@@ -153,6 +154,31 @@ pub fn open_newest(options: &MetadataOptions) -> io::Result<BTreeMap<GroupId, St
         }
     }
     Ok(newest)
+}
+
+/// Returns true if a readable spare of a group has applied a command beyond a log index, which is
+/// asked for only if the group has spares. Blocks.
+///
+/// # Errors
+/// `index` has failed.
+pub fn has_spare_beyond<E>(
+    options: &MetadataOptions,
+    group: GroupId,
+    index: impl FnOnce() -> Result<u64, E>,
+) -> Result<bool, E> {
+    let mut spares = Spare::list(&options.list_device_folders());
+    spares.retain(|spare| spare.key.group == group);
+    if spares.is_empty() {
+        return Ok(false);
+    }
+    let index = index()?;
+    // A spare's name also counts the entries without commands, such as those of elections.
+    let is_beyond = |spare: &Spare| {
+        let rows = options.stores.peek(&spare.folder);
+        rows.and_then(|rows| SystemView::new(rows).index()).is_ok_and(|found| found > index)
+    };
+    let reader = RowReader::offline(options);
+    Ok(spares.iter().any(|spare| is_beyond(spare) && reader.verify(&spare.folder).is_ok()))
 }
 
 /// Returns true if the node could start from its log, so that the log lacks nothing. Blocks.

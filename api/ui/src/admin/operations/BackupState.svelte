@@ -18,10 +18,14 @@
   const writer = $derived(status.nodes.find(({ id }) => id === schedule?.node));
   const hasStopped = $derived(!!schedule?.node && !writer);
   const isRunning = $derived(running.some(({ target }) => target === schedule?.target));
+  const isPaused = $derived(
+    status.workers.some(({ name, state }) => name === 'backup' && state === 'paused'),
+  );
 
   function nextRun(at: number) {
     if (hasStopped) return t`Never`;
     if (isRunning) return t`Running now`;
+    if (isPaused) return t`Paused`;
     if (writer && !writer.alive) return t`Not while node ${writer.name} is offline`;
     return at > time ? formatMoment(at) : t`Due since ${formatMoment(at)}`;
   }
@@ -41,6 +45,14 @@
     <span class="grow">
       <b>{hasStopped ? t`Backups have stopped.` : t`The last backup failed.`}</b>
       <ServerText text={schedule.last_error} />
+    </span>
+  </div>
+{/if}
+
+{#if isPaused}
+  <div class="note" role="status">
+    <span class="grow">
+      {t`Backups are paused, as they are after a restore. Unless this cluster is a drill, resume “backup” under Services.`}
     </span>
   </div>
 {/if}
@@ -87,7 +99,7 @@
     <div>
       <button
         class="btn"
-        disabled={hasStopped || isRunning}
+        disabled={hasStopped || isRunning || isPaused}
         onclick={() => backUp(schedule.target)}
       >
         {t`Back up now`}
@@ -98,6 +110,14 @@
     {t`Set the schedule on a node. TARGET is a folder there, or s3://BUCKET/PREFIX. The time is in UTC.`}
   </p>
   <CopyBox label={t`Command`} text={COMMAND} />
+</section>
+
+<section class="section" aria-label={t`Recovery sheet`}>
+  <h2>{t`Recovery sheet`}</h2>
+  <p>
+    {t`Nobody can restore a backup without the recovery sheet. Print it with this command on a node, and keep it away from the cluster.`}
+  </p>
+  <CopyBox label={t`Command for the recovery sheet`} text="skep key export" />
 </section>
 
 <style>

@@ -37,6 +37,7 @@
     shares: t`Finds shares that have stopped working`,
     scanning: t`Scans stored files for viruses`,
     webhooks: t`Sends changes to webhooks`,
+    backup: t`Makes the scheduled backups`,
   };
   const STATES_BY_URGENCY = ['paused', 'running', 'idle', 'silent'];
 
