@@ -6,29 +6,21 @@ tests:
     interval: 4m
     input_series:
       - { series: 'up{job="skep"}', values: 1+0x420 }
-      - { series: 'skep_group_has_leader{job="skep"}', values: 1+0x420 }
-      - { series: 'skep_pool_readable{job="skep"}', values: 1+0x420 }
-      - { series: 'skep_group_unreadable_chunks{job="skep"}', values: 0+0x420 }
-      - { series: 'skep_group_full_redundancy{job="skep"}', values: 1+0x420 }
       - { series: 'skep_data_folder_room_bytes{job="skep"}', values: 9e9+0x420 }
-      - { series: 'skep_device_size_bytes{job="skep"}', values: 10000+0x420 }
-      - { series: 'skep_device_room_bytes{job="skep"}', values: 9000+0x420 }
-      - { series: 'skep_pool_capacity_bytes{job="skep"}', values: 10000+0x420 }
       - { series: 'skep_pool_room_bytes{job="skep"}', values: 9000+0x420 }
-      - { series: 'skep_device_up{job="skep"}', values: 1+0x420 }
       - { series: 'skep_api_requests_total{status="2xx", job="skep"}', values: 0+999x420 }
       - { series: 'skep_api_requests_total{status="5xx", job="skep"}', values: 0+1x420 }
-      - { series: 'skep_https_certificate_remaining_seconds{job="skep"}', values: 400000+0x420 }
-      - { series: 'skep_cluster_member_up{job="skep"}', values: 1+0x420 }
       - { series: 'skep_node_ready{job="skep"}', values: 1+0x420 }
+      - { series: 'skep_status_age_seconds{job="skep"}', values: 9+0x420 }
+      - { series: 'skep_status_warnings{job="skep", severity="remark"}', values: 1+0x420 }
+      - { series: 'skep_api_requests_total{status="5xx", face="other", job="skep"}', values: 0+999x420 }
+      - { series: 'skep_backup_scheduled{job="weekly"}', values: 1+0x420 }
+      - { series: 'skep_backup_last_success_timestamp_seconds{job="weekly"}', values: 0+0x420 }
       - { series: 'skep_raft_logs_damaged_total{job="skep"}', values: 0+0x420 }
       - { series: 'skep_scrub_period_seconds{job="skep"}', values: 100+0x420 }
       - { series: 'skep_scrub_age_seconds{job="skep"}', values: 110+0x420 }
-      - { series: 'skep_worker_state{job="skep"}', values: 1+0x420 }
       - { series: 'skep_worker_errors_total{job="skep"}', values: 3+0x420 }
       - { series: 'skep_backup_last_success_timestamp_seconds{job="skep"}', values: 86400+0x420 }
-      - { series: 'skep_raft_clock_offset_seconds{job="skep"}', values: 1+0x420 }
-      - { series: 'skep_upgrade_unfinished{job="skep"}', values: 0+0x420 }
     promql_expr_test:
       - eval_time: 28h
         expr: ALERTS
@@ -37,30 +29,59 @@ tests:
     interval: 4m
     input_series:
       - { series: 'up{job="skep"}', values: 0+0x420 }
-      - { series: 'skep_group_has_leader{job="skep"}', values: 0+0x420 }
-      - { series: 'skep_pool_readable{job="skep"}', values: 0+0x420 }
-      - { series: 'skep_group_unreadable_chunks{job="skep"}', values: 1+0x420 }
-      - { series: 'skep_group_full_redundancy{job="skep"}', values: 0+0x420 }
       - { series: 'skep_data_folder_room_bytes{job="skep"}', values: 9e8+0x420 }
-      - { series: 'skep_device_size_bytes{job="skep"}', values: 10000+0x420 }
-      - { series: 'skep_device_room_bytes{job="skep"}', values: 400-1x420 }
-      - { series: 'skep_pool_capacity_bytes{job="skep"}', values: 10000+0x420 }
       - { series: 'skep_pool_room_bytes{job="skep"}', values: 400-1x420 }
-      - { series: 'skep_device_up{job="skep"}', values: 0+0x420 }
       - { series: 'skep_api_requests_total{status="2xx", job="skep"}', values: 0+90x420 }
       - { series: 'skep_api_requests_total{status="5xx", job="skep"}', values: 0+2x420 }
-      - { series: 'skep_https_certificate_remaining_seconds{job="skep"}', values: 200000+0x420 }
-      - { series: 'skep_cluster_member_up{job="skep"}', values: 0+0x420 }
-      - { series: 'skep_node_ready{job="skep"}', values: 0+0x420 }
+      - { series: 'up{job="skep-silent"}', values: 1+0x420 }
+      - { series: 'skep_status_warnings{job="skep", severity="critical"}', values: 1+0x420 }
+      - { series: 'skep_status_warnings{job="skep", severity="warning"}', values: 1+0x420 }
+      - { series: 'skep_backup_scheduled{job="skep"}', values: 0+0x420 }
       - { series: 'skep_raft_logs_damaged_total{job="skep"}', values: 0+1x420 }
       - { series: 'skep_scrub_period_seconds{job="skep"}', values: 100+0x420 }
       - { series: 'skep_scrub_age_seconds{job="skep"}', values: 160+0x420 }
-      - { series: 'skep_worker_state{job="skep"}', values: 2+0x420 }
       - { series: 'skep_worker_errors_total{job="skep"}', values: 0+1x420 }
       - { series: 'skep_backup_last_success_timestamp_seconds{job="skep"}', values: 0+0x420 }
-      - { series: 'skep_raft_clock_offset_seconds{job="skep"}', values: -3+0x420 }
-      - { series: 'skep_upgrade_unfinished{job="skep"}', values: 1+0x420 }
     promql_expr_test:
       - eval_time: 28h
         expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
-        exp_samples: [{ labels: "{}", value: 22 }]
+        exp_samples: [{ labels: "{}", value: 11 }]
+  - name: a node that is cut off or removed wakes nobody
+    interval: 4m
+    input_series:
+      - { series: 'up{job="skep", instance="a"}', values: 1+0x30 }
+      - { series: 'skep_node_ready{job="skep", instance="a"}', values: 1+0x30 }
+      - { series: 'skep_status_age_seconds{job="skep", instance="a"}', values: 9+0x30 }
+      - { series: 'skep_status_warnings{job="skep", instance="a", kind="node_silent", severity="warning"}', values: 1+0x30 }
+      - { series: 'up{job="skep", instance="b"}', values: 1+0x30 }
+      - { series: 'skep_node_ready{job="skep", instance="b"}', values: 0+0x30 }
+      - { series: 'skep_status_age_seconds{job="skep", instance="b"}', values: 9+0x30 }
+      - { series: 'skep_status_warnings{job="skep", instance="b", kind="too_many_failures", severity="critical"}', values: 1+0x30 }
+      - { series: 'skep_status_warnings{job="skep", instance="b", kind="node_removed", severity="warning"}', values: 1+0x30 }
+    promql_expr_test:
+      - eval_time: 40m
+        expr: count by (kind, severity) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{kind="node_silent", severity="warning"}', value: 1 }
+          - { labels: '{kind="node_removed", severity="warning"}', value: 1 }
+  - name: a fault fires once without a ready reporter, and clears
+    interval: 4m
+    input_series:
+      - { series: 'up{job="skep", instance="a"}', values: 1+0x30 }
+      - { series: 'skep_node_ready{job="skep", instance="a"}', values: 0+0x30 }
+      - { series: 'skep_status_age_seconds{job="skep", instance="a"}', values: 9+0x30 }
+      - { series: 'skep_status_warnings{job="skep", instance="a", kind="too_many_failures", severity="critical"}', values: 1+0x12 }
+      - { series: 'up{job="skep", instance="b"}', values: 1+0x30 }
+      - { series: 'skep_node_ready{job="skep", instance="b"}', values: 0+0x30 }
+      - { series: 'skep_status_age_seconds{job="skep", instance="b"}', values: 9+0x30 }
+      - { series: 'skep_status_warnings{job="skep", instance="b", kind="too_many_failures", severity="critical"}', values: 1+0x12 }
+      - { series: 'up{job="skep", instance="c"}', values: 1+0x30 }
+      - { series: 'skep_node_ready{job="skep", instance="c"}', values: 1+0x30 }
+    promql_expr_test:
+      - eval_time: 40m
+        expr: count by (kind, severity) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{kind="too_many_failures", severity="critical"}', value: 1 }
+      - eval_time: 80m
+        expr: count by (kind, severity) (ALERTS{alertstate="firing"})
+        exp_samples: []

@@ -22,6 +22,7 @@ use skep_raft::metrics as raft_names;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 use time::OffsetDateTime;
 
+use crate::backup::offsite::status::is_scheduled;
 use crate::chunk_io::metrics::{DAMAGED_SHARDS, SCRUBBED_SHARDS, WRONG_CHUNKS};
 use crate::device_store::metrics::RECORDS_CORRUPT;
 use crate::measurements::DeviceSizes;
@@ -63,6 +64,7 @@ impl MetricsSource {
     fn record_node(&self, status: &StatusSource) {
         gauge!(names::UPGRADE_UNFINISHED).set(f64::from(status.metadata.level() < Level::NEWEST));
         gauge!(names::DATA_FOLDER_ROOM).set(number(status.metadata.room_bytes()));
+        gauge!(names::BACKUP_SCHEDULED).set(f64::from(is_scheduled(&status.metadata)));
         gauge!(names::SCRUB_PERIOD).set(self.scrub_period.as_secs_f64());
         if let Some(end) = self.https.as_ref().and_then(|served| served.ends_at()) {
             gauge!(names::HTTPS_REMAINING).set((end - OffsetDateTime::now_utc()).as_seconds_f64());

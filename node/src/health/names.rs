@@ -7,6 +7,7 @@ pub(super) const MEMBER_UP: &str = "skep_cluster_member_up";
 pub(super) const UPGRADE_UNFINISHED: &str = "skep_upgrade_unfinished";
 pub(super) const DATA_FOLDER_ROOM: &str = "skep_data_folder_room_bytes";
 pub(super) const HTTPS_REMAINING: &str = "skep_https_certificate_remaining_seconds";
+pub(super) const BACKUP_SCHEDULED: &str = "skep_backup_scheduled";
 pub(super) const DEVICE_UP: &str = "skep_device_up";
 pub(super) const DEVICE_SIZE: &str = "skep_device_size_bytes";
 pub(super) const DEVICE_ROOM: &str = "skep_device_room_bytes";
@@ -38,6 +39,7 @@ pub(crate) fn describe() {
         "Bytes that the data folder can take before it counts as full."
     );
     describe_gauge!(HTTPS_REMAINING, "Seconds until the served HTTPS certificate expires.");
+    describe_gauge!(BACKUP_SCHEDULED, "1 if off-site backups have a schedule, else 0.");
     describe_gauge!(DEVICE_UP, "1 if a device of this node works, even if it is full, else 0.");
     describe_gauge!(DEVICE_SIZE, "Size of a working device's file system.");
     describe_gauge!(DEVICE_ROOM, "Free space of a working device, without its reserve.");

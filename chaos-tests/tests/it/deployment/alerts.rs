@@ -22,6 +22,15 @@ fn shipped(name: &str) -> String {
     fs::read_to_string(deploy_folder().join("monitoring").join(name)).unwrap()
 }
 
+fn dashboard() -> Value {
+    let text = shipped("dashboard.json").replace("$job", "skep");
+    serde_json::from_str(&text.replace("$__rate_interval", "1m")).unwrap()
+}
+
+fn alert(name: &str) -> String {
+    format!(r#"ALERTS{{alertname="Skep{name}"}}"#)
+}
+
 struct Prometheus {
     address: String,
     _server: OutsideServer,
@@ -30,7 +39,7 @@ struct Prometheus {
 impl Prometheus {
     /// Starts it with short intervals, and with rules that fire without waiting.
     fn start(cluster: &ManualCluster) -> Self {
-        let rules = shipped("alerts.yml");
+        let rules = shipped("alerts.yml").replace("[5m]", "[20s]");
         let rules: Vec<_> = rules.lines().filter(|it| !it.trim().starts_with("for:")).collect();
         fs::write(cluster.root().join("alerts.yml"), rules.join("\n")).unwrap();
         let mut config = shipped("prometheus.yml").replace("15s", "500ms");
@@ -66,33 +75,44 @@ impl Prometheus {
         .await;
     }
 
-    /// Waits until exactly these alerts fire. It ignores those that depend on the machine's
-    /// free space, on a backup, or on hours of waiting.
-    async fn wait_for_alerts(&self, names: &str) {
-        let expected: BTreeSet<&str> = names.split_whitespace().collect();
-        wait_for(&format!("the alerts [{names}]"), LIMIT, async || {
-            let found =
-                self.query(r#"ALERTS{alertname!~".*Full.*|.*Backup.*|.*WorkerFails"}"#).await?;
-            let firing: BTreeSet<&str> = found
-                .iter()
-                .filter_map(|it| it["metric"]["alertname"].as_str()?.strip_prefix("Skep"))
-                .collect();
-            if firing == expected { Ok(()) } else { Err(format!("{firing:?}")) }
+    async fn wait_for_none(&self, query: &str) {
+        self.wait_for_series(&format!("absent({query})")).await;
+    }
+
+    /// Waits until the alerts name as many faults as `skep status --check` prints, with its
+    /// severity, and the kinds `wanted` are among them.
+    async fn wait_for_kinds(&self, cluster: &ManualCluster, wanted: &str) {
+        wait_for(&format!("the alerts of [{wanted}]"), LIMIT, async || {
+            let found = self.query(r#"ALERTS{kind!=""}"#).await?;
+            let kinds: BTreeSet<_> =
+                found.iter().filter_map(|it| it["metric"]["kind"].as_str()).collect();
+            let faults = self.query(r#"sum(skep:status_warnings{severity!="remark"})"#).await?;
+            let count = faults.first().and_then(|it| it["value"][1].as_str()).unwrap_or("0");
+            let is_critical = found.iter().any(|it| it["metric"]["severity"] == "critical");
+            let state = i32::from(!found.is_empty()) + i32::from(is_critical);
+            let (code, text) = check_status(cluster);
+            let lines = if code == 0 { 0 } else { text.lines().count() };
+            let has_all = wanted.split_whitespace().all(|kind| kinds.contains(kind));
+            let agrees = has_all && code == state && lines.to_string() == count;
+            if agrees { Ok(()) } else { Err(format!("{count} of {kinds:?}, but {code}: {text}")) }
         })
         .await;
+    }
+
+    /// Waits until the dashboard's first panel has this value.
+    async fn wait_for_first_panel(&self, value: u8) {
+        let query = dashboard()["panels"][0]["targets"][0]["expr"].clone();
+        self.wait_for_series(&format!("({}) == {value}", query.as_str().unwrap())).await;
     }
 
     /// Checks that every metric of the rules exists, and that every panel shows something.
     async fn check_queries(&self) {
         let rules = shipped("alerts.yml");
         let words = rules.split(|it: char| !it.is_ascii_alphanumeric() && !"_`".contains(it));
-        for name in words.filter(|it| it.starts_with("skep_") && !it.contains("https")) {
+        for name in words.filter(|it| it.starts_with("skep_")) {
             self.wait_for_series(name).await;
         }
-        let dashboard = shipped("dashboard.json").replace("$job", "skep");
-        let dashboard: Value =
-            serde_json::from_str(&dashboard.replace("$__rate_interval", "1m")).unwrap();
-        for panel in dashboard["panels"].as_array().unwrap() {
+        for panel in dashboard()["panels"].as_array().unwrap() {
             for target in panel["targets"].as_array().unwrap() {
                 self.wait_for_series(target["expr"].as_str().unwrap()).await;
             }
@@ -100,14 +120,23 @@ impl Prometheus {
     }
 }
 
-/// Waits for a result of `skep status --check`, and returns its code. An alert can fire because
-/// another node has noticed a fault before the first one.
-async fn wait_for_check(cluster: &ManualCluster, is_expected: impl Fn(i32, &str) -> bool) -> i32 {
-    wait_for("the result of the check", LIMIT, async || match check_status(cluster) {
-        (code, text) if is_expected(code, &text) => Ok(code),
-        (code, text) => Err(format!("{code}: {text}")),
-    })
-    .await
+async fn a_used_up_quota_is_no_fault(cluster: &ManualCluster, prometheus: &Prometheus) {
+    let client = cluster.client(0);
+    let counted =
+        |class: &str| format!(r#"skep_api_requests_total{{face="dav",status="{class}"}}"#);
+    let failed_before = prometheus.query(&counted("5xx")).await.unwrap();
+    let quota = ["workspace", "set", "common-files", "--quota", "1KiB"];
+    cluster.skep(0, &quota).into_stdout().unwrap();
+    for _ in 0..10 {
+        let outcome = client.put("/common-files/more", vec![0; 5_000].into()).await;
+        assert!(format!("{outcome:?}").contains("507"), "{outcome:?}");
+    }
+    prometheus.wait_for_series(&format!("{} >= 10", counted("4xx"))).await;
+    prometheus.wait_for_series(r#"skep:status_warnings{kind="quota_used_up"}"#).await;
+    let failed = prometheus.query(&counted("5xx")).await.unwrap();
+    let value = |series: &[Value]| series.first().map(|it| it["value"][1].clone());
+    assert_eq!(value(&failed), value(&failed_before), "a quota is no failure");
+    prometheus.wait_for_kinds(cluster, "").await;
 }
 
 #[test]
@@ -144,35 +173,45 @@ async fn prometheus_reports_a_failed_disk_and_dead_nodes() {
     store(&mut oracle, &cluster, "/common-files/file", 300_000).await;
     oracle.check(&cluster.client(0)).await;
     prometheus.wait_for_series("count(skep_device_up) == 3").await;
-    prometheus.wait_for_alerts("").await;
-    let is_of_machine = |line: &str| line.contains("tmpfs") || line.contains("nearly full");
-    let code = wait_for_check(&cluster, |code, text| {
-        code == 0 || (code < 3 && text.lines().all(is_of_machine))
-    })
-    .await;
+    prometheus.wait_for_series("count(skep_status_can_fail == 1) == 3").await;
+    prometheus.wait_for_series("sum(max by (group) (skep_group_entries)) >= 1").await;
+    prometheus.wait_for_first_panel(0).await;
+    a_used_up_quota_is_no_fault(&cluster, &prometheus).await;
     let own = spare_address(&cluster, 0);
     run(&format!("curl --silent --noproxy '*' {own}/metrics | promtool check metrics"));
     assert_eq!(cluster.client(0).open("/metrics").await.unwrap().0, 401);
 
-    fs::rename(cluster.folder(2).join("d1"), cluster.root().join("dead disk")).unwrap();
-    prometheus.wait_for_alerts("DeviceDown NodeNotReady RedundancyReduced").await;
-    prometheus.wait_for_series(r#"ALERTS{alertname="SkepDeviceDown", device="3"}"#).await;
-
     cluster.kill(2);
-    prometheus.wait_for_alerts("NodeDown ScrapeFails RedundancyReduced").await;
-    prometheus.wait_for_series(r#"ALERTS{alertname="SkepNodeDown", member="n3"}"#).await;
-    wait_for_check(&cluster, |worse, text| {
-        worse == code.max(1) && text.contains("(n3) does not answer")
+    prometheus.wait_for_kinds(&cluster, "node_silent redundancy_reduced").await;
+    prometheus.wait_for_series(&alert("ScrapeFails")).await;
+    prometheus.wait_for_first_panel(0).await;
+
+    let (disk, away) = (cluster.folder(1).join("d1"), cluster.root().join("dead disk"));
+    fs::rename(&disk, &away).unwrap();
+    prometheus.wait_for_first_panel(1).await;
+    prometheus.wait_for_kinds(&cluster, "device_failed too_many_failures").await;
+    wait_for("downloads that break off", LIMIT, async || {
+        assert!(cluster.client(0).get("/common-files/file").await.is_err());
+        prometheus.query(&alert("RequestsFail")).await?.pop().ok_or_else(|| "no alert".to_owned())
     })
     .await;
 
     cluster.kill(1);
-    wait_for_check(&cluster, |code, _| code == 2).await;
-    prometheus.wait_for_series(r#"count(ALERTS{alertname="SkepGroupWithoutLeader"}) == 3"#).await;
-    prometheus.wait_for_series(r#"ALERTS{alertname="SkepTooManyDevicesDown"}"#).await;
+    prometheus.wait_for_kinds(&cluster, "no_quorum datasource_unavailable").await;
     prometheus.check_queries().await;
 
-    cluster.kill(0);
-    prometheus.wait_for_series(r#"ALERTS{alertname="SkepClusterDown"}"#).await;
+    fs::rename(&away, &disk).unwrap();
+    cluster.start(1).await;
+    cluster.start(2).await;
+    prometheus.wait_for_first_panel(0).await;
+    prometheus
+        .wait_for_none(r#"ALERTS{kind=~"node_.*|device_failed|.*_unavailable|too_.*"}"#)
+        .await;
+    prometheus.wait_for_none(r#"ALERTS{alertname=~".*(Scrape|Requests|Missing).*"}"#).await;
+    prometheus.wait_for_kinds(&cluster, "").await;
+
+    (0..3).for_each(|index| cluster.kill(index));
+    prometheus.wait_for_series(&alert("ClusterDown")).await;
+    prometheus.wait_for_first_panel(2).await;
     assert_eq!(check_status(&cluster).0, 3);
 }

@@ -62,6 +62,11 @@ pub(super) fn current(metadata: &Metadata, view: &SystemView) -> BackupRecord {
     record
 }
 
+/// Returns true if backups have a schedule, by which the status judges them.
+pub(crate) fn is_scheduled(metadata: &Metadata) -> bool {
+    current(metadata, &metadata.system_stale()).schedule.is_some()
+}
+
 /// Returns true if a run may still read the shards that its snapshots name.
 pub(crate) fn is_running(metadata: &Metadata) -> bool {
     !current(metadata, &metadata.system_stale()).running.is_empty()
