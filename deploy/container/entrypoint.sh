@@ -3,8 +3,9 @@
 # With arguments, this runs `skep ARGUMENTS` instead. Without settings, it runs a single node.
 #
 #   SKEP_SEEDS                without a join secret: the nodes' URLs, separated by spaces
-#   SKEP_FOUNDER              the name of the node that creates the cluster if no seed answers
+#   SKEP_FOUNDER              the name of the node that creates the cluster if all others are empty
 #   SKEP_JOIN_SEEDS           the nodes' RPC addresses, separated by commas, for the join secret
+#   SKEP_PEERS                each node's RPC address, if a name among those stands for several
 #   SKEP_ADMIN_PASSWORD_FILE  the password of the user admin. With SKEP_JOIN_SEEDS, only the founder
 #                             needs it. Otherwise it is sent to a seed to get a join token.
 #   SKEP_ZONES, SKEP_MACHINE  pairs of MACHINE=ZONE, separated by spaces, and this node's machine
@@ -39,7 +40,41 @@ if grep -qsx 'advertise = "127.0.0.1:7100"' "${SKEP_CONFIG:-}"; then
         [ "${SKEP_METRICS_LISTEN:-}" != 0.0.0.0:7200 ] || SKEP_METRICS_LISTEN='[::]:7200'
     fi
 fi
-[ $# -eq 0 ] || exec skep "$@"
+
+devices=${SKEP_DEVICE:-$(sed -n 's/^path *= *"\(.*\)".*/\1/p' "${SKEP_CONFIG:-}" 2>/dev/null || :)}
+devices=$(echo "$devices" | sed 's/=[^,]*//g; s/,/ /g')
+
+# Prints the id of the cluster to which an identity file belongs.
+cluster_of() {
+    sed -n 's/.*"cluster": *"\([0-9a-f-]*\)".*/\1/p' "$1" 2>/dev/null || true
+}
+
+# While this mark exists, the node creates no backup target. `skep key export` removes it.
+mark_key_unexported() {
+    (umask 077 && mkdir -p "$SKEP_NODE_DATA_DIR")
+    touch "$SKEP_NODE_DATA_DIR/key-not-exported"
+    sync "$SKEP_NODE_DATA_DIR"
+}
+
+# Replaces a missing master key by the copy that `copy_key` has left on a disk.
+take_key_back() {
+    [ -n "${SKEP_NODE_DATA_DIR:-}" ] && [ -n "${SKEP_NODE_MASTER_KEY_FILE:-}" ] || return 0
+    own=$(cluster_of "$SKEP_NODE_DATA_DIR/skep-node.json")
+    for path in $devices; do
+        name=master.key.${own:-$(cluster_of "$path/skep-device.json")}
+        for copy in "$(dirname "$path")/$name" "$path/$name"; do
+            [ ! -e "$SKEP_NODE_MASTER_KEY_FILE" ] && [ -e "$copy" ] || continue
+            [ -n "$own" ] || mark_key_unexported
+            skep key import --sheet "$copy" >&2 || true
+        done
+    done
+}
+
+if [ $# -gt 0 ]; then
+    # The commands that save a lost node's files need its key.
+    take_key_back || true
+    exec skep "$@"
+fi
 trap 'exit 143' TERM INT
 umask 077
 
@@ -47,9 +82,8 @@ umask 077
 token_file=$SKEP_NODE_DATA_DIR.join-token
 # A node looks like a member before its restore has ended, so this file marks that time.
 restore_mark=$SKEP_NODE_DATA_DIR.restoring
-first_password=$(dirname "$SKEP_NODE_DATA_DIR")/first-password
-devices=${SKEP_DEVICE:-$(sed -n 's/^path *= *"\(.*\)".*/\1/p' "$SKEP_CONFIG")}
-devices=$(echo "$devices" | sed 's/=[^,]*//g; s/,/ /g')
+first_password=$(dirname "$SKEP_NODE_MASTER_KEY_FILE")/first-password
+peers=${SKEP_PEERS:-${SKEP_JOIN_SEEDS:-}}
 
 fail() {
     echo "error: $*" >&2
@@ -123,6 +157,39 @@ is_founder() {
     [ -n "${is_single:-}" ] || [ "${SKEP_NODE_NAME:-n1}" = "${SKEP_FOUNDER:-}" ]
 }
 
+is_encrypted() {
+    grep -q key_fingerprint "$SKEP_NODE_DATA_DIR/skep-node.json"
+}
+
+# Succeeds if the settings name no node but this one.
+is_alone() {
+    [ -z "$peers" ] || [ "$peers" = "${SKEP_RPC_ADVERTISE:-}" ] || return 1
+    for seed in ${SKEP_SEEDS:-}; do
+        [ "${seed#*://}" = "${SKEP_API_ADVERTISE:-}" ] || return 1
+    done
+}
+
+# For some seconds, tells the other nodes that this one is empty, and asks them. Sets `verdict` to
+# `join`, to `found`, or to the reason for waiting.
+call_roll() {
+    set -- --peer "$peers" --seed "$SKEP_JOIN_SEEDS"
+    ! is_founder || set -- "$@" --founder
+    [ ! -e "$restore_mark" ] || set -- "$@" --restoring
+    verdict=$(skep roll-call "$@" 2>&1) || sleep 1
+}
+
+# `say_why_waiting REASON` also tells a founder's operator how to go on.
+say_why_waiting() {
+    if [ "${1#waiting}" = "$1" ] || ! is_founder; then
+        say_once "$1"
+        return
+    fi
+    step="run \`skep init --spread${SKEP_ENCRYPT:+ --encrypt}\` in this container"
+    [ -z "${SKEP_RESTORE_FROM:-}" ] || step="start this container once without seeds"
+    say_once "$1. A silent node may hold the cluster, whose files a second cluster would hide." \
+        "Start the other nodes. Only if none of them has data, $step"
+}
+
 # Nobody has asked for a new cluster, so files that may belong to another one must prevent it.
 require_empty_volumes() {
     # This file is left by an interrupted `skep init`, which can be repeated.
@@ -145,14 +212,16 @@ create_cluster() {
     [ -z "${is_single:-}" ] || require_empty_volumes
     if [ -n "${is_single:-}" ] && [ -z "${SKEP_ADMIN_PASSWORD_FILE:-}" ]; then
         SKEP_ADMIN_PASSWORD_FILE=$first_password
+        mkdir -p "$(dirname "$first_password")"
         head -c 18 /dev/urandom | base64 >"$first_password"
         sync "$first_password" "$(dirname "$first_password")"
         echo "the password of the user admin is in $first_password; read it, then delete it" >&2
     fi
     grep -qs . "${SKEP_ADMIN_PASSWORD_FILE:-}" ||
-        fail "no other node answers. If the cluster exists, start them. To create it, put a" \
+        fail "no node holds a cluster. If one exists, mount its volumes. To create it, put a" \
             "password into SKEP_ADMIN_PASSWORD_FILE, readable by user $(id -u)" \
             "(with compose.yaml: set SKEP_ADMIN_PASSWORD, and add --force-recreate)"
+    mark_key_unexported
     # The output contains the master key, which must not reach the container's log.
     skep init --spread --admin-password-file "$SKEP_ADMIN_PASSWORD_FILE" \
         ${SKEP_ENCRYPT:+--encrypt} >/dev/null
@@ -164,9 +233,19 @@ restore_cluster() {
     sync "$(dirname "$restore_mark")"
     skep restore-cluster --from "$SKEP_RESTORE_FROM" --sheet "$SKEP_SHEET_FILE" --yes --json \
         ${SKEP_ENCRYPT:+--encrypt} ${SKEP_RESTORE_FLAGS:-} >&2
-    case ${SKEP_RESTORE_FLAGS:-} in *--new-key*) sheet=" --sheet $SKEP_SHEET_FILE" ;; esac
+    case ${SKEP_RESTORE_FLAGS:-} in
+    *--new-key*)
+        mark_key_unexported
+        sheet=" --sheet $SKEP_SHEET_FILE"
+        ;;
+    *) rm -f "$SKEP_NODE_DATA_DIR/key-not-exported" ;;
+    esac
     echo "once all nodes have joined, run: skep backup fill $SKEP_RESTORE_FROM${sheet:-}" >&2
     echo "unless this is a drill, also: skep worker resume mail (and webhooks, backup)" >&2
+}
+
+found_cluster() {
+    if [ -n "${SKEP_RESTORE_FROM:-}" ]; then restore_cluster; else create_cluster; fi
 }
 
 # Prints a path if it exists, and otherwise the nearest folder above it that does.
@@ -214,13 +293,43 @@ await_key() {
     done
 }
 
-require_key_volume() {
+# If it fails, `folder` is the one whose volume holds the key.
+has_key_volume() {
     key_volume=$(volume_of "$SKEP_NODE_MASTER_KEY_FILE")
     # The container's root is no volume, and would lose the key.
     for folder in / "$SKEP_NODE_DATA_DIR" ${devices:-/srv/skep/d1}; do
-        [ "$(volume_of "$folder")" != "$key_volume" ] ||
-            fail "SKEP_NODE_MASTER_KEY_FILE needs a volume of its own, but shares that of $folder"
+        [ "$(volume_of "$folder")" != "$key_volume" ] || return 1
     done
+}
+
+# A node without peers or a key volume would lose its only key with its state. So it keeps a copy
+# beside each device, on the disk that has its files in plain text anyway.
+copy_key() {
+    cluster=$(cluster_of "$SKEP_NODE_DATA_DIR/skep-node.json")
+    for path in $devices; do
+        place=$(dirname "$path")
+        [ "$(volume_of "$place")" = "$(volume_of "$path")" ] || place=$path
+        copy=$place/master.key.$cluster
+        owner=$(cluster_of "$path/skep-device.json")
+        if has_key_volume || is_encrypted; then
+            ! cmp -s "$copy" "$SKEP_NODE_MASTER_KEY_FILE" || rm "$copy" || true
+        elif is_alone && [ -d "$place" ] && [ "${owner:-$cluster}" = "$cluster" ]; then
+            chmod 600 "$copy" 2>/dev/null || true
+            # A node also serves with a disk that is full or broken.
+            skep key import --sheet "$SKEP_NODE_MASTER_KEY_FILE" \
+                --set "node.master_key_file=$copy" >/dev/null ||
+                echo "the master key has no copy; save it with: skep key export" >&2
+        fi
+    done
+}
+
+# Earlier releases left the first password beside the data, also of an encrypted node.
+move_first_password() {
+    former=$(dirname "$SKEP_NODE_DATA_DIR")/first-password
+    [ -e "$former" ] && [ "$former" != "${SKEP_ADMIN_PASSWORD_FILE:-}" ] || return 0
+    has_key_volume && cp "$former" "$first_password" && sync "$first_password" || return 0
+    shred --remove "$former" || true
+    echo "the first password of the user admin has moved to $first_password" >&2
 }
 
 # Moves a master key that lies beside the data folder to the volume that it now has.
@@ -251,42 +360,64 @@ done
 skep config check >/dev/null
 case ${SKEP_ENCRYPT:-} in 0 | false) SKEP_ENCRYPT= ;; esac
 # The backup of an encrypted cluster is always restored encrypted.
-[ -z "${SKEP_ENCRYPT:-}${SKEP_RESTORE_FROM:-}" ] || require_key_volume
+[ -z "${SKEP_ENCRYPT:-}${SKEP_RESTORE_FROM:-}" ] || has_key_volume ||
+    fail "SKEP_NODE_MASTER_KEY_FILE needs a volume of its own, but shares that of $folder"
 # Kubernetes may make the files of a volume readable by their group, which a node refuses.
 if [ -n "$(find -H "$SKEP_NODE_MASTER_KEY_FILE" -perm /077 2>/dev/null)" ]; then
     chmod 600 "$SKEP_NODE_MASTER_KEY_FILE" 2>/dev/null ||
         fail "others can read $SKEP_NODE_MASTER_KEY_FILE; give it mode 600 and the owner $(id -u)"
 fi
 [ -z "${SKEP_MOVE_KEY:-}" ] || move_key
+take_key_back
 
 failures=0
+verdict=
 until is_member; do
-    if find_rpc_seed; then
+    # Once a member has answered, a cluster exists, even if it stops answering.
+    if [ "$verdict" = join ]; then
+        mark_key_unexported
         join_with_secret && break
         # Status 3 means that the cluster cannot answer yet. Any other one needs an operator.
         [ "$status" -eq 3 ] || sleep 4
-        # A cluster exists, even if it stops answering.
-        SKEP_FOUNDER=
-    elif [ -z "${SKEP_JOIN_SEEDS:-}" ] && find_seed /readyz; then
+    elif [ -n "${SKEP_JOIN_SEEDS:-}" ]; then
+        call_roll
+        if [ "$verdict" = found ] && ! find_seed /healthz; then
+            found_cluster
+            break
+        fi
+        case $verdict in
+        join) ;;
+        found) say_once "waiting, because a node answers at $seed" && sleep 1 ;;
+        *) say_why_waiting "$verdict" ;;
+        esac
+        # A pause would be silence to the founder.
+        continue
+    elif find_seed /readyz; then
+        mark_key_unexported
         join_with_token && break
         # Endless attempts with a wrong password would lock the administrator out.
         failures=$((failures + 1))
         [ "$failures" -lt 3 ] || exit 1
-    elif is_founder && ! find_seed /healthz; then
-        if [ -n "${SKEP_RESTORE_FROM:-}" ]; then restore_cluster; else create_cluster; fi
+    elif is_founder && is_alone && ! find_seed /healthz; then
+        found_cluster
         break
     else
-        say_once "waiting for the cluster at: ${SKEP_JOIN_SEEDS:-${SKEP_SEEDS:-no seed is set}}"
+        # Without a join secret, no node can prove that it is empty.
+        say_why_waiting "waiting for the cluster at: ${SKEP_SEEDS:-no seed is set}"
     fi
     sleep 1
 done
+# An operator's `skep init` may still be closing its files.
+flock --wait 5 "$SKEP_NODE_DATA_DIR/skep-node.lock" true || true
 await_key
 rm -f "$token_file"
 if [ -e "$restore_mark" ]; then
     rm "$restore_mark"
     sync "$(dirname "$restore_mark")"
 fi
-if [ -n "${SKEP_ENCRYPT:-}" ] && ! grep -q key_fingerprint "$SKEP_NODE_DATA_DIR/skep-node.json"; then
+if [ -n "${SKEP_ENCRYPT:-}" ] && ! is_encrypted; then
     fail "SKEP_ENCRYPT is set, but this cluster is not encrypted; only a restore can encrypt it"
 fi
+copy_key
+move_first_password
 [ -n "${SKEP_SET_UP_ONLY:-}" ] || exec skep node

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the real image and the Compose files under Podman, as root:
-#   containers.sh SKEP_BINARY [single] [unusual] [losses]
+#   containers.sh SKEP_BINARY [single] [founder] [unusual] [losses]
 . "$(dirname "$0")/engine.sh"
 
 password='a long password'
@@ -59,8 +59,8 @@ single() (
     [ "$(wc -l <output.log)" = 1 ]
     podman run --rm --user 0 --entrypoint= $volumes "$image" $(grep -o 'chown .*' output.log)
 
-    echo "without other nodes, a lost key is imported into the waiting container"
-    rm volumes/state/_data/master.key
+    echo "without other nodes or its copy, a lost key is imported into the waiting container"
+    rm volumes/state/_data/master.key volumes/disk/_data/master.key.*
     start --user 1234
     logs one 'skep key import'
     podman exec --interactive one skep key import --sheet /dev/stdin <sheet
@@ -71,6 +71,32 @@ single() (
     refuses '--offline' stranger --volume disk:/srv/skep
     refuses 'are not empty' stranger --volume state:/srv/skep
     podman volume rm state disk
+)
+
+founder() (
+    url=http://127.0.0.1:7000 trust=
+    use
+    export SKEP_ADMIN_PASSWORD="$password"
+    up
+    settle
+    upload
+    for order in before with after; do
+        echo "a founder that returns empty $order its peers creates no cluster"
+        compose stop --timeout 0
+        podman rm skep-n1-1
+        podman volume rm skep_n1-state skep_n1-disk skep_n1-key
+        case $order in
+        before) up n1 && logs skep-n1-1 'waiting for n2:7100, n3:7100' ;;
+        after) up n2 n3 && healthy skep-n2-1 skep-n3-1 ;;
+        esac
+        up
+        logs skep-n1-1 'skep node replace n1 --yes'
+        await on n3 node replace n1 --yes
+        settle
+        has_files
+        ! prints 'created a cluster' podman logs skep-n1-1 || fail "a second cluster"
+    done
+    compose down --volumes --timeout 0
 )
 
 unusual() (
@@ -143,6 +169,7 @@ sign_in() {
 }
 
 start_behind_caddy() {
+    mount --mkdir -t tmpfs none keys
     install -d -o 10001 -m 700 keys/n1 keys/n2 keys/n3 keys/join
     up
     healthy skep-n1-1 skep-n2-1 skep-n3-1
@@ -199,7 +226,8 @@ losses() (
     echo "only the backup and the sheet remain, and are restored with a new key"
     on n1 backup run /var/backups/skep/old
     compose down --volumes
-    mv keys old-keys
+    cp -a keys old-keys
+    umount keys
     chmod 644 old-sheet
     export SKEP_RESTORE_FOLDER="$PWD/backups/old" SKEP_RESTORE_FROM=/mnt/backup \
         SKEP_SHEET_FILE="$PWD/old-sheet" SKEP_RESTORE_FLAGS=--new-key
@@ -226,5 +254,5 @@ losses() (
     compose down --volumes --timeout 0
 )
 
-for part in ${*:-single unusual losses}; do $part </dev/null; done
+for part in ${*:-single founder unusual losses}; do $part </dev/null; done
 echo passed

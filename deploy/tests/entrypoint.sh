@@ -27,8 +27,8 @@ export SKEP_CONFIG="$deploy/container/skep.toml" SKEP_FOUNDER=n1 SKEP_SEEDS=$url
 
 become 1 >plain.log 2>&1 &
 await file --upload-file contents
-on 1 backup run target
 on 1 key export >sheet
+on 1 backup run target
 kill $!
 wait
 grep -rq 'marker 4711' data
@@ -49,6 +49,15 @@ export SKEP_RESTORE_FROM="$PWD/target" SKEP_SHEET_FILE="$PWD/sheet"
 on 1 restore-cluster --from target --sheet sheet --encrypt --yes >/dev/null
 prints '"restored":true' on 1
 
+echo "a founder does not restore while a peer is silent"
+mv data/n1 data/n1.kept && mv data/disk1 data/disk1.kept
+(export SKEP_JOIN_SEEDS=127.0.0.1:7101,127.0.0.1:7102 && become 1) >silent.log 2>&1 &
+await grep 'waiting for 127.0.0.1:7102.*without seeds' silent.log
+kill $!
+wait
+[ ! -e data/n1/skep-node.json ]
+rm -r data/n1 && mv data/n1.kept data/n1 && mv data/disk1.kept data/disk1
+
 echo "a later start restores nothing, and a second node joins"
 unset SKEP_SET_UP_ONLY
 become 1 >n1.log 2>&1 &
@@ -58,3 +67,18 @@ await prints 'being restored' file
 on 1 backup fill target
 file | cmp - contents
 ! grep -r -e 'marker 4711' -e skep-master-key -e '"restored"' data n1.log n2.log || fail "a leak"
+
+echo "a node without its sheet adds to a target, but creates none"
+refuses 'skep key export' on 2 backup schedule new
+on 2 worker resume backup
+on 1 backup run new
+on 2 backup run new
+
+echo "without a join secret, a founder with peers waits for its operator"
+unset SKEP_JOIN_SEEDS SKEP_RESTORE_FROM SKEP_ENCRYPT
+export SKEP_FOUNDER=n3 SKEP_SEEDS='http://127.0.0.1:7003 http://127.0.0.1:7004'
+url=http://127.0.0.1:7003
+become 3 >n3.log 2>&1 &
+await grep 'skep init --spread' n3.log
+on 3 init --spread --admin-password-file password >/dev/null
+await file --upload-file contents

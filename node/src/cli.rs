@@ -32,6 +32,7 @@ mod rebalance;
 mod recover;
 mod restore;
 mod restore_cluster;
+mod roll_call;
 mod s3_key;
 mod scrub;
 mod status;
@@ -130,6 +131,7 @@ enum Command {
     Man(man::ManArguments),
     Version(version::VersionArguments),
     Convert(convert::ConvertArguments),
+    RollCall(roll_call::RollCallArguments),
 }
 
 /// The arguments that select a node's configuration.
@@ -234,6 +236,7 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Man(arguments) => man::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
         Command::Convert(arguments) => convert::run(&arguments),
+        Command::RollCall(arguments) => roll_call::run(&arguments),
     }
 }
 

@@ -70,7 +70,7 @@ pub use failpoints::{FAILPOINTS, SKIP_SYNC};
 pub use files::{DeviceFiles, SegmentFile, Space, SystemFiles};
 pub(crate) use fullness::Fullness;
 pub use identity::{DeviceIdentity, GROWTH_MARK_FILE, IDENTITY_FILE, identity_of};
-pub(crate) use identity::{RECORDS_FOLDER, check_key, is_vacant, original_identity};
+pub(crate) use identity::{RECORDS_FOLDER, check_key, is_key_copy, is_vacant, original_identity};
 pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, RocksIndexes};
 pub use inspect::{InspectedRecord, SegmentInspection, inspect_segment};
 pub use options::{DeviceOptions, OptionFault};

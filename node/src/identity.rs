@@ -26,6 +26,9 @@ use crate::folder_format::{format_at, level_of, refusal};
 /// Name of the identity file in the data folder.
 pub const IDENTITY_FILE: &str = "skep-node.json";
 
+/// The file by which a container notes that it has got its master key without a recovery sheet.
+pub(crate) const KEY_NOT_EXPORTED_MARK: &str = "key-not-exported";
+
 const LOCK_FILE: &str = "skep-node.lock";
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 
@@ -290,6 +293,7 @@ impl DataFolder {
             let own = [
                 "lost+found",
                 LOCK_FILE,
+                KEY_NOT_EXPORTED_MARK,
                 "skep-node.json.new",
                 "tls",
                 "known-nodes.json",

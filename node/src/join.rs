@@ -8,6 +8,7 @@
 
 pub mod client;
 pub(crate) mod lost_key;
+pub(crate) mod roll_call;
 pub(crate) mod secret;
 pub mod service;
 pub mod token;

@@ -110,6 +110,9 @@ fn helm_accepts_the_chart() {
     for expected in ["value: files-0", ".files-nodes.team.svc:7100", "podAntiAffinity", image] {
         assert!(first.contains(expected), "{expected} is missing from:\n{first}");
     }
+    for expected in ["0.0.0.0:7200", "containerPort: 7200", "7100,files-2.files-nodes.team.svc"] {
+        assert!(first.contains(expected), "{expected} is missing from:\n{first}");
+    }
     let values = "replicas=5,createCluster=false,volumes.disk.class=local,env.SKEP_X=2592000";
     let later = run(&format!("helm template files helm/skep --set {values}"));
     for expected in ["replicas: 5", "storageClassName: \"local\"", "value: \"2592000\""] {
@@ -119,7 +122,7 @@ fn helm_accepts_the_chart() {
     assert!(first.contains("skep node ok-to-stop --wait 600"), "{first}");
     assert!(!later.contains("skep-admin"), "{later}");
     assert_eq!(first.matches("mountPath: /run/secrets/admin").count(), 1, "{first}");
-    for change in ["skep-key", "7200", "NetworkPolicy"] {
+    for change in ["skep-key", "NetworkPolicy"] {
         assert!(!first.contains(change), "an upgrade from 0.1.0 would get {change}:\n{first}");
     }
     let values = "disksPerNode=2,zoneOfMachine.m1=east,podMonitor.enabled=true";
@@ -131,7 +134,6 @@ fn helm_accepts_the_chart() {
         "skep-key/master.key",
         "NetworkPolicy",
         "PodMonitor",
-        "0.0.0.0:7200",
     ] {
         assert!(large.contains(expected), "{expected} is missing from:\n{large}");
     }
@@ -204,10 +206,11 @@ fn start_container(cluster: &mut ManualCluster, index: usize, name: &str) {
         .env("SKEP_MAKE_JOIN_SECRET", "1")
         .envs([("SKEP_ZONES", "n1=east n3=west"), ("SKEP_MACHINE", name)]);
     // The second node joins with the password, as the containers of release 0.1.0 do.
+    if index != 1 {
+        command.env("SKEP_JOIN_SEEDS", rpc_address(cluster, 0));
+    }
     if index == 2 {
-        command
-            .env_remove("SKEP_ADMIN_PASSWORD_FILE")
-            .env("SKEP_JOIN_SEEDS", rpc_address(cluster, 0));
+        command.env_remove("SKEP_ADMIN_PASSWORD_FILE");
     }
     if own.join("master.key").exists() {
         command.env("SKEP_MOVE_KEY", "1").env("SKEP_NODE_MASTER_KEY_FILE", own.join("moved.key"));
@@ -242,6 +245,14 @@ async fn the_entrypoint_forms_one_cluster() {
     cluster.wait_ready(2).await;
     settled(&cluster, 3, |status| status["nodes"][2]["zone"] == "west").await;
     store(&mut oracle, &cluster, "/common-files/file", 300_000).await;
+    let target = cluster.root().join("target");
+    let back_up = |index| cluster.skep(index, &["backup", "run", target.to_str().unwrap()]);
+    for index in 0..3 {
+        let refusal = back_up(index).into_stdout().unwrap_err();
+        assert!(refusal.contains("skep key export") && !target.exists(), "{refusal}");
+    }
+    cluster.skep(0, &["key", "export"]).into_stdout().unwrap();
+    back_up(0).into_stdout().unwrap();
     cluster.kill(0);
     start_container(&mut cluster, 0, "n1");
     cluster.wait_ready(0).await;

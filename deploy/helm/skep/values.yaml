@@ -12,8 +12,8 @@ adminSecret: skep-admin
 # empty, Helm generates one. Set it if you deploy the output of `helm template`, as Argo CD does.
 joinSecret: ""
 
-# Lets the first pod create a cluster if its volume is empty and no other pod answers.
-# Set it to false once the cluster exists.
+# Lets the first pod create a cluster once all pods have answered that they are empty. With false,
+# the pods no longer need `adminSecret`.
 createCluster: true
 # Encrypts the cluster that is created or restored. It needs `volumes.key`, best of another class.
 encrypt: false
@@ -67,9 +67,7 @@ networkPolicy:
   clients: []
   scrapers: []
 
-# Serves /metrics to anybody on port 7200, and only to administrators on port 7000.
-separateMetrics: false
-# Creates a PodMonitor for the Prometheus Operator. It implies `separateMetrics`.
+# Creates a PodMonitor for the Prometheus Operator. Each pod serves /metrics on port 7200.
 podMonitor: { enabled: false, labels: {} }
 
 # Further settings, as listed by `skep config example`. Behind an ingress, set SKEP_API_PUBLIC_URL

@@ -6,9 +6,10 @@ use clap::{Args, Subcommand};
 
 use super::errors::CliError;
 use super::{ConfigSource, output};
+use crate::config::Config;
 use crate::durable_file;
 use crate::encryption;
-use crate::identity::read_key_fingerprint;
+use crate::identity::{KEY_NOT_EXPORTED_MARK, read_key_fingerprint};
 use crate::master_key::MasterKey;
 
 const AFTER_HELP: &str = "\
@@ -47,6 +48,25 @@ fn require_own(folder: &Path, key: &MasterKey, source: &Path) -> Result<(), CliE
     Ok(encryption::require_fit(folder, &expected, key, source)?)
 }
 
+/// Refuses a new backup target while nobody may have the key that opens it. `open_existing` is
+/// awaited only then.
+pub(super) async fn require_sheet<Target>(
+    config: &Config,
+    open_existing: impl Future<Output = Result<Target, CliError>>,
+) -> Result<(), CliError> {
+    if !config.node.data_dir.join(KEY_NOT_EXPORTED_MARK).exists() {
+        return Ok(());
+    }
+    Box::pin(open_existing).await.map(drop).map_err(|error| {
+        CliError::failed(format!(
+            "this node creates no target before it has printed its recovery sheet, because without \
+             the sheet no backup can be restored once the volumes are lost. Run `skep key export` \
+             here, keep the sheet on another machine, and repeat this command. The target could \
+             not be opened as an existing one: {error}"
+        ))
+    })
+}
+
 pub(super) fn run(arguments: &KeyArguments) -> Result<(), CliError> {
     match &arguments.command {
         KeyCommand::Export(source) => {
@@ -57,6 +77,12 @@ pub(super) fn run(arguments: &KeyArguments) -> Result<(), CliError> {
                 "keep this sheet secret: anyone who has it can decrypt the cluster's keys",
             );
             output::line(key.sheet().trim_end());
+            let mark = config.node.data_dir.join(KEY_NOT_EXPORTED_MARK);
+            if mark.exists()
+                && let Err(error) = std::fs::remove_file(&mark)
+            {
+                output::note(&format!("cannot remove {}: {error}", mark.display()));
+            }
         }
         KeyCommand::Import { source, sheet } => {
             let config = source.load()?;

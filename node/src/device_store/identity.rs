@@ -139,11 +139,17 @@ pub(crate) fn is_vacant(folder: &Path) -> io::Result<bool> {
         let name = file.file_name();
         let is_empty_segments =
             name == SEGMENT_FOLDER && std::fs::read_dir(file.path())?.next().is_none();
-        if !is_empty_segments && !ours.iter().any(|our| name == *our) {
+        if !is_empty_segments && !is_key_copy(&file.path()) && !ours.iter().any(|our| name == *our)
+        {
             return Ok(false);
         }
     }
     Ok(true)
+}
+
+/// Returns true for the copy of its master key that a single container keeps on its disk.
+pub(crate) fn is_key_copy(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"master.key."))
 }
 
 /// Writes the identity file atomically and durably.

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use crate::device_folders::DeviceFolder;
+use crate::device_store::is_key_copy;
 
 /// Returns true if a device's folder is missing from the top of its mount, which holds nothing but
 /// the folders of `all` devices. The caller must have checked that it is mounted as before.
@@ -12,7 +13,9 @@ pub(super) fn is_new_volume(entry: &DeviceFolder, all: &[DeviceFolder]) -> bool 
         return false;
     }
     let is_expected = |path: &Path| {
-        path.ends_with("lost+found") || (path != entry.path && all.iter().any(|it| it.path == path))
+        path.ends_with("lost+found")
+            || is_key_copy(path)
+            || (path != entry.path && all.iter().any(|it| it.path == path))
     };
     let Ok(mut files) = std::fs::read_dir(top) else { return false };
     files.all(|file| file.is_ok_and(|file| is_expected(&file.path())))
@@ -39,7 +42,9 @@ mod tests {
             assert!(!is_new_volume(&entry, &all));
         }
         entry.mount_point = Some(top.to_owned());
-        for (name, is_new) in [("lost+found", true), ("d2", true), ("d1.aside", false)] {
+        for (name, is_new) in
+            [("lost+found", true), ("d2", true), ("master.key.1", true), ("d1.aside", false)]
+        {
             create_dir(top.join(name)).unwrap();
             assert_eq!(is_new_volume(&entry, &all), is_new, "{name}");
         }

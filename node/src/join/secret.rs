@@ -66,6 +66,15 @@ impl JoinSecret {
         Some(JoinToken { addresses: addresses.to_vec(), authority_sha256, cluster, secret })
     }
 
+    /// Signs an answer to a roll call. The question's greeting sets it apart from all other proofs.
+    pub(super) fn prove_empty(&self, question: &[u8], claim: &[u8]) -> hmac::Tag {
+        hmac::sign(&self.0, &[question, claim].concat())
+    }
+
+    pub(super) fn proves_empty(&self, question: &[u8], claim: &[u8], proof: &[u8]) -> bool {
+        hmac::verify(&self.0, &[question, claim].concat(), proof).is_ok()
+    }
+
     pub(super) fn token_secret(&self, cluster: ClusterId) -> Zeroizing<[u8; 32]> {
         let message = [&b"skep join token 1"[..], &cluster.0[..]].concat();
         let mut secret = Zeroizing::new([0; 32]);

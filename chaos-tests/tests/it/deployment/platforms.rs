@@ -19,7 +19,7 @@ fn the_package_works_under_systemd() {
 
 #[test]
 fn the_chart_works_with_an_api_server() {
-    let programs = "etcd kube-apiserver kube-controller-manager kubectl helm openssl";
+    let programs = "etcd kube-apiserver kube-controller-manager kubectl helm openssl jq";
     run_script("the_chart_works_with_an_api_server", "chart.sh", programs);
 }
 
@@ -33,4 +33,9 @@ fn the_image_works_with_compose_and_caddy() {
 #[test]
 fn the_entrypoint_restores_and_encrypts() {
     run_script("the_entrypoint_restores_and_encrypts", "entrypoint.sh", "findmnt");
+}
+
+#[test]
+fn a_single_container_keeps_its_key() {
+    run_script("a_single_container_keeps_its_key", "single.sh", "findmnt");
 }

@@ -50,10 +50,8 @@ envFrom: [{ secretRef: { name: {{ quote . }} } }]
   "SKEP_API_ADVERTISE" (printf "$(SKEP_NODE_NAME).%s:7000" $domain)
   "SKEP_RPC_ADVERTISE" (printf "$(SKEP_NODE_NAME).%s:7100" $domain)
   "SKEP_JOIN_SEEDS" (printf "%s:7100" $domain)
+  "SKEP_METRICS_LISTEN" "0.0.0.0:7200"
   "SKEP_RPC_JOIN_SECRET_FILE" "/run/secrets/join/secret" -}}
-{{- if or .Values.separateMetrics (.Values.podMonitor).enabled -}}
-{{- $_ := set $env "SKEP_METRICS_LISTEN" "0.0.0.0:7200" -}}
-{{- end -}}
 {{- $devices := list -}}
 {{- range $name, $volume := include "skep.volumes" . | fromYaml -}}
 {{- if hasPrefix "disk" $name -}}
@@ -66,6 +64,9 @@ envFrom: [{ secretRef: { name: {{ quote . }} } }]
 {{- $_ := set $env "SKEP_DEVICE" (join "," $devices) -}}
 - name: SKEP_NODE_NAME
   valueFrom: { fieldRef: { fieldPath: metadata.name } }
+{{- /* A pod must still start after a rollback to a chart that has no such list. */}}
+- name: SKEP_PEERS
+  valueFrom: { configMapKeyRef: { name: {{ .Release.Name }}-peers, key: peers, optional: true } }
 {{- if not (.Values.env).SKEP_NODE_ZONE }}
 - name: SKEP_NODE_ZONE
   valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }

@@ -88,9 +88,7 @@ spec:
           ports:
             - { name: http, containerPort: 7000 }
             - { name: rpc, containerPort: 7100 }
-            {{- if or .Values.separateMetrics (.Values.podMonitor).enabled }}
             - { name: metrics, containerPort: 7200 }
-            {{- end }}
           # There is no liveness probe: a node that cannot continue exits by itself.
           readinessProbe:
             exec: { command: [skep, node, ready] }

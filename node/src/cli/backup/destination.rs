@@ -16,7 +16,7 @@ use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::manifest::BackupManifest;
 use crate::backup::offsite::target::{BackupTarget, IfNew};
 use crate::cli::errors::CliError;
-use crate::cli::output;
+use crate::cli::{key, output};
 use crate::config::Config;
 use crate::disks::file_system::is_shared;
 use crate::master_key::MasterKey;
@@ -52,6 +52,10 @@ impl Destination<'_> {
             self.refuse_vanished(folder, &master).await?;
         }
         let if_new = if self.creation == Creation::Never { IfNew::Refuse } else { IfNew::Create };
+        if self.creation != Creation::Never {
+            let existing = self.options.open(self.location, &master, IfNew::Refuse);
+            key::require_sheet(self.config, existing).await?;
+        }
         let target = self.options.open(self.location, &master, if_new).await?;
         remember(self.location, self.config);
         let is_paused = self.calls.is_paused(WorkerName::Backup).await?;

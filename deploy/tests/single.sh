@@ -1,0 +1,75 @@
+#!/bin/sh
+# Lets a single container lose its volumes and gain one for its key, on plain processes.
+prepare() { :; }
+. "$(dirname "$0")/common.sh"
+
+entrypoint=$deploy/container/entrypoint.sh
+start() {
+    "$entrypoint" >node.log 2>&1 &
+    await "$entrypoint" node ready
+}
+stop() { kill $! && wait; }
+file() { curl -sS --fail-with-body -u "admin:$password" 127.0.0.1:7000/dav/common-files/f "$@"; }
+has_file() { await file --output found && cmp found contents; }
+empty() { umount "$1" && mount -t tmpfs none "$1"; }
+
+for volume in state disk key; do mount --mkdir -t tmpfs none $volume; done
+seq 50000 >contents
+export SKEP_CONFIG="$deploy/container/skep.toml" TMPDIR="$PWD" SKEP_DEVICE="$PWD/disk/d1" \
+    SKEP_NODE_DATA_DIR="$PWD/state/node" SKEP_NODE_MASTER_KEY_FILE="$PWD/state/master.key"
+
+echo "no backup target is created before the sheet has been printed"
+start
+password=$(cat state/first-password)
+await file --upload-file contents
+refuses 'skep key export' "$entrypoint" backup run target
+[ ! -e target ]
+"$entrypoint" key export >sheet
+"$entrypoint" backup run target
+stop
+
+echo "a node of an earlier release gets its copy, and takes a lost key back"
+rm disk/master.key.*
+start
+stop
+rm state/master.key
+start
+has_file
+stop
+
+echo "the disk alone brings the files back"
+empty state
+refuses '--offline' "$entrypoint"
+rm state/master.key
+"$entrypoint" backup saved --offline
+"$entrypoint" restore-cluster saved --prepare
+"$entrypoint" restore-cluster saved --yes
+start
+has_file
+refuses 'skep key export' "$entrypoint" backup run other
+stop
+
+echo "the copy goes once the key has a volume, and the first password follows the key"
+echo "$password" >state/first-password
+export SKEP_NODE_MASTER_KEY_FILE="$PWD/key/master.key" SKEP_MOVE_KEY=1
+start
+has_file
+stop
+! grep -rF -e skep-master-key -e "$password" state disk || fail "a secret lies beside the data"
+[ "$(cat key/first-password)" = "$password" ]
+
+echo "an encrypted node keeps its key and its first password from the data"
+for volume in state disk key; do empty $volume; done
+SKEP_ENCRYPT=1 SKEP_SET_UP_ONLY=1 "$entrypoint"
+! grep -rF -e skep-master-key -e "$(cat key/first-password)" state disk || fail "a leak"
+
+echo "a device that is a whole volume holds the copy itself"
+for volume in state disk; do empty $volume; done
+export SKEP_NODE_MASTER_KEY_FILE="$PWD/state/master.key" SKEP_DEVICE="$PWD/disk"
+start
+password=$(cat state/first-password)
+await file --upload-file contents
+stop
+rm state/master.key
+start
+has_file
