@@ -2,17 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use super::{Found, look_up_within, page, path_bytes};
-use crate::keys::{AppliedIndexKey, AuditKey, ByIdKey, ChangeKey, FeedBeginKey, FolderNameKey};
+use crate::keys::{
+    AppliedIndexKey, AuditKey, ByIdKey, ChangeKey, Descending, FeedBeginKey, FolderNameKey,
+    VersionKey,
+};
 use crate::state::access::reach::{Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
-    AuditLine, AuditPage, AuditQuery, ChangeRecord, ChangesPage, ChangesQuery, CurrentRecord,
-    EntryPlace, FeedChange,
+    AuditLine, AuditPage, AuditQuery, ChangeKind, ChangeRecord, ChangesPage, ChangesQuery,
+    CurrentRecord, EntryPlace, FeedChange,
 };
 
 pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, StateError> {
@@ -40,15 +44,19 @@ pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, 
     let after = ChangeKey { index: query.after_index, sub: query.after_sub };
     let mut names = FolderNames { state, known: BTreeMap::new() };
     let (mut bytes, mut last_folder) = (0, None);
-    for (looked_at, row) in read::rows_after::<ChangeKey>(state, &[], &after).enumerate() {
+    let mut rows = read::rows_after::<ChangeKey>(state, &[], &after).enumerate().peekable();
+    while let Some((looked_at, row)) = rows.next() {
         if looked_at == limit || bytes > limit * limits::CHANGE_PATHS_BYTES {
             answer.more = true;
             break;
         }
         let (key, change): (ChangeKey, ChangeRecord) = row?;
         (answer.last_index, answer.last_sub) = (key.index, key.sub);
+        let goes_on = matches!(rows.peek(), Some((_, Ok((at, next))))
+            if at.index == key.index && next.entry == change.entry);
         // Rights take many reads to check, so first skip what happened elsewhere.
         if concerns(&change, within)
+            && let Some(change) = if goes_on { without_draft(state, change)? } else { Some(change) }
             && let Some(change) = visible_part(sight, change, &mut last_folder)?
             && let Some(shown) = show(&mut names, within, key, change)?
         {
@@ -57,6 +65,20 @@ pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, 
         }
     }
     Ok(Found::Changes(answer))
+}
+
+/// Leaves out a draft that a save has brought along. It was never current, and may be private.
+fn without_draft(
+    state: &dyn ReadState,
+    change: ChangeRecord,
+) -> Result<Option<ChangeRecord>, StateError> {
+    let entry = read::stored_id(&change.entry, "an entry id")?;
+    let key = VersionKey { entry, number: Descending(change.version_number) };
+    if !read::get(state, &key)?.is_some_and(|version| version.is_draft) {
+        return Ok(Some(change));
+    }
+    let is_first = change.kind() == ChangeKind::Created;
+    Ok(is_first.then(|| ChangeRecord { version: Bytes::new(), size: 0, mtime: 0, ..change }))
 }
 
 /// Returns true if a change is about the folder `within`, or about something in it.

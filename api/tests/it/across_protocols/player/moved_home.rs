@@ -80,7 +80,9 @@ impl Player<'_> {
                 world.grant(&user.login(), "personal-files", "r").await;
             }
             Circumstance::PathsClosed => {
-                let others = User::ALL.into_iter().filter(|it| *it != user);
+                let others = User::ALL
+                    .into_iter()
+                    .filter(|it| *it != user && self.oracle.holder(*it) == *it);
                 let subjects = Vec::from_iter(others.map(|it| format!("user:{}", it.login())));
                 let options = json!({"matches": format!(".*/{CELL_FOLDER}/.*")}).to_string();
                 let condition = json!({"type": "StringMatchCondition", "jsonOptions": options});

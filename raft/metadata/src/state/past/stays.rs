@@ -27,7 +27,25 @@ pub(crate) struct Itinerary {
 
 impl Itinerary {
     pub(crate) fn of(state: &dyn ReadState, entry: EntryId) -> Result<Self, StateError> {
+        Self::along(state, &bin_role::records_upward(state, entry)?)
+    }
+
+    /// Returns an itinerary whose only stay is the place from which a draft of the entry has come.
+    pub(crate) fn of_draft(
+        state: &dyn ReadState,
+        entry: EntryId,
+        mut place: Stay,
+    ) -> Result<Self, StateError> {
         let records = bin_role::records_upward(state, entry)?;
+        let Self { present, .. } = Self::along(state, &records)?;
+        for (home, folder) in present.folders.iter().rev().zip(records.iter().skip(1)) {
+            folder.handed_to.iter().for_each(|heirs| place.hand_over(home, heirs));
+        }
+        Ok(Self { stays: vec![place], present })
+    }
+
+    /// `records` are those of an entry and of the folders above it, from the entry upwards.
+    fn along(state: &dyn ReadState, records: &[ByIdRecord]) -> Result<Self, StateError> {
         let Some(own) = records.first() else { return Ok(Self::default()) };
         let present = Stay {
             folders: records.iter().rev().map(|it| it.parent.clone()).collect(),

@@ -51,7 +51,7 @@ impl<'a> Sight<'a> {
         version: &VersionRecord,
         place: &Stay,
     ) -> Result<bool, StateError> {
-        let places = Itinerary { stays: vec![place.clone()], ..Itinerary::of(self.state, entry)? };
+        let places = Itinerary::of_draft(self.state, entry, place.clone())?;
         let Some(past) = self.past_along(entry, places)? else { return Ok(true) };
         let periods = past.periods_for(&past.record_of(EntryKind::File, version))?;
         Ok(periods.periods.first().is_some_and(|period| period.since == 0))
