@@ -315,8 +315,8 @@ copy_key() {
             ! cmp -s "$copy" "$SKEP_NODE_MASTER_KEY_FILE" || rm "$copy" || true
         elif is_alone && [ -d "$place" ] && [ "${owner:-$cluster}" = "$cluster" ]; then
             chmod 600 "$copy" 2>/dev/null || true
-            # A node also serves with a disk that is full or broken.
-            skep key import --sheet "$SKEP_NODE_MASTER_KEY_FILE" \
+            # No key file may lie in a configured device. A node also serves with a broken disk.
+            skep key import --sheet "$SKEP_NODE_MASTER_KEY_FILE" --set device=/none \
                 --set "node.master_key_file=$copy" >/dev/null ||
                 echo "the master key has no copy; save it with: skep key export" >&2
         fi

@@ -40,7 +40,11 @@ on() {
     SKEP_NODE_DATA_DIR=$PWD/$name/state/node SKEP_NODE_MASTER_KEY_FILE=$PWD/$name/state/master.key \
         SKEP_RPC_LISTEN=$address:7100 SKEP_RPC_ADVERTISE=$address:7100 skep "$@"
 }
-is_settled() { on 2 status --json | jq -e '.settled and (.nodes | length == 3)'; }
+is_settled() {
+    for peer in 0 1 2; do curl -sS --fail 127.0.0.1$peer:7000/readyz || return; done
+    on 2 status --json | jq -e '.settled and (.nodes | length == 3)
+        and ([.devices[] | select(.state == "active")] | length == 3)'
+}
 file() { curl -sS --fail -u 'admin:a long password' 127.0.0.10:7000/dav/common-files/f "$@"; }
 
 openssl genrsa -out accounts.key 2048

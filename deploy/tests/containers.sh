@@ -224,6 +224,8 @@ losses() (
     ! prints BadCertificate podman logs --since 5s skep-n2-1 || fail "its predecessor is called"
 
     echo "only the backup and the sheet remain, and are restored with a new key"
+    refuses 'skep key export' on n1 backup run /var/backups/skep/old
+    on n1 key export | cmp - old-sheet
     on n1 backup run /var/backups/skep/old
     compose down --volumes
     cp -a keys old-keys
@@ -241,7 +243,9 @@ losses() (
     sign_in
 
     echo "the old key opens no new backup or volume, and no old secret lets a node join"
-    on n1 backup run /var/backups/skep/new
+    refuses 'skep key export' on n1 backup run /var/backups/skep/new --new
+    on n1 key export >/dev/null
+    on n1 backup run /var/backups/skep/new --new
     holder() {
         podman run --rm --network skep_default --volume "$PWD/backups:/backups" \
             --volume "$PWD/old-keys:/old" --env SKEP_NODE_MASTER_KEY_FILE=/old/n3/master.key "$@"

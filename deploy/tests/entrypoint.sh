@@ -69,9 +69,9 @@ file | cmp - contents
 ! grep -r -e 'marker 4711' -e skep-master-key -e '"restored"' data n1.log n2.log || fail "a leak"
 
 echo "a node without its sheet adds to a target, but creates none"
-refuses 'skep key export' on 2 backup schedule new
+refuses 'skep key export' on 2 backup schedule new --new
 on 2 worker resume backup
-on 1 backup run new
+on 1 backup run new --new
 on 2 backup run new
 
 echo "without a join secret, a founder with peers waits for its operator"
