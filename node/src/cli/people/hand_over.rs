@@ -67,6 +67,8 @@ pub(super) fn run(
     let ended = |share: &Value| format!("stops working: {}", with_reason(share));
     lines.extend(items(&answer["Ended"]).iter().map(ended));
     if !consent.yes && !consent.dry_run {
+        let fate = if *end { "end their shares" } else { "give their shares and files away" };
+        lines[0] = format!("the hand-over would disable {login}, and {fate}");
         return Err(consent::unconfirmed(&lines.join("\n")));
     }
     target.report(&answer, &lines.join("\n"));
