@@ -11,6 +11,12 @@ start() {
 stop() { kill $! && wait; }
 file() { curl -sS --fail-with-body -u "admin:$password" 127.0.0.1:7000/dav/common-files/f "$@"; }
 has_file() { await file --output found && cmp found contents; }
+has_spare() {
+    for spare in disk/d1/skep-metadata/*/spare-1-*; do
+        if [ "${spare##*-}" -ge "$position" ]; then return; fi
+    done
+    ls disk/d1/skep-metadata/* && echo "none has reached $position" && return 1
+}
 empty() { umount "$1" && mount -t tmpfs none "$1"; }
 
 for volume in state disk key; do mount --mkdir -t tmpfs none $volume; done
@@ -22,6 +28,8 @@ echo "no backup target is created before the sheet has been printed"
 start
 password=$(cat state/first-password)
 await file --upload-file contents
+# The file's entry is safe on the disk once its group's spare copy has reached this position.
+position=$("$entrypoint" status --json | jq -e '.groups[] | select(.id == 1) | .committed')
 refuses 'skep key export' "$entrypoint" backup run target
 [ ! -e target ]
 "$entrypoint" key export >sheet
@@ -35,6 +43,7 @@ stop
 rm state/master.key
 start
 has_file
+await has_spare
 stop
 
 echo "the disk alone brings the files back"

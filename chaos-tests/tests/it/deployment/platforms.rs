@@ -37,5 +37,5 @@ fn the_entrypoint_restores_and_encrypts() {
 
 #[test]
 fn a_single_container_keeps_its_key() {
-    run_script("a_single_container_keeps_its_key", "single.sh", "findmnt");
+    run_script("a_single_container_keeps_its_key", "single.sh", "findmnt jq");
 }
