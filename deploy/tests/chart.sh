@@ -107,7 +107,8 @@ echo "the default values give a cluster, whose metrics are on a port of their ow
 helm install plain "$deploy/helm/skep" >/dev/null
 for folder in /run /srv /var/lib; do mount -t tmpfs none $folder; done
 mkdir -p /run/secrets/join /run/secrets/admin
-kubectl get secret plain-join --output 'jsonpath={.data.secret}' | base64 -d >/run/secrets/join/secret
+kubectl get secret plain-join --output 'jsonpath={.data.secret}' |
+    base64 -d >/run/secrets/join/secret
 echo 'a long password' >/run/secrets/admin/password
 for number in 0 1 2; do
     echo "127.0.0.1$number plain-$number.plain-nodes.files.svc"

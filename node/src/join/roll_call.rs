@@ -34,7 +34,7 @@ pub(crate) struct EmptyNode {
     pub(crate) is_founder: bool,
 }
 
-/// What one socket has answered.
+/// The answer of one socket.
 #[derive(Debug)]
 enum Reply {
     Empty(EmptyNode),
@@ -131,7 +131,7 @@ impl RollCall {
         address == self.own_address || address.split(['.', ':']).next() == Some(&*self.own.name)
     }
 
-    /// Looks the name up anew, because a container's former address may now be another's.
+    /// Looks the name up again, because a container's former address may now be another's.
     async fn ask_address(&self, address: &str) -> Vec<(SocketAddr, Reply)> {
         if address == self.own_address {
             return vec![(SocketAddr::from(([0; 4], 0)), Reply::Empty(self.own.clone()))];

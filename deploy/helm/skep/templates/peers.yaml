@@ -1,9 +1,9 @@
 # The first pod creates a cluster only if all of these are empty. In the pods' template, the list
 # would restart every pod when the number of replicas changes.
+{{- $domain := printf "%s-nodes.%s.svc" .Release.Name .Release.Namespace }}
 {{- $peers := list }}
 {{- range until (int .Values.replicas) }}
-{{- $pod := printf "%s-%d" $.Release.Name . }}
-{{- $peers = append $peers (printf "%s.%s-nodes.%s.svc:7100" $pod $.Release.Name $.Release.Namespace) }}
+{{- $peers = append $peers (printf "%s-%d.%s:7100" $.Release.Name . $domain) }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
