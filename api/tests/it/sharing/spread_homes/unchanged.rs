@@ -90,6 +90,9 @@ async fn a_bin_that_has_entered_a_cell_keeps_its_secrets() {
     let own = node.create_cell(&ana.token, "Own", &["personal-files/own"], &[]).await;
     assert_eq!(office.send(ana, "DELETE", &format!("/dav/{}/diary", own.slug)).await.status, 204);
     office.save(&format!("{}/recycle_bin/put", own.slug), "private").await;
+    let made = format!("/dav/{}/recycle_bin/made", own.slug);
+    assert_eq!(office.send(ana, "MKCOL", &made).await.status, 201);
+    office.save(&format!("{}/recycle_bin/made/put", own.slug), "private").await;
     office.relocate("personal-files/own", &format!("{PLANS}/own")).await;
     let part_of_cell = || {
         let found = node.metadata.system_stale().workspace_by_slug(&cell.slug);
@@ -104,7 +107,7 @@ async fn a_bin_that_has_entered_a_cell_keeps_its_secrets() {
             _ => office.spread_home_interrupted(|| part_of_cell() != before).await,
         }
         assert_eq!(office.on_plan(bob, "GET", &cell).await, 200, "after {moves} moves");
-        for name in ["diary", "put"] {
+        for name in ["diary", "put", "made/put"] {
             let read = async |who, top: &str| {
                 office.send(who, "GET", &format!("/dav/{top}/own/recycle_bin/{name}")).await.status
             };
@@ -122,15 +125,17 @@ async fn a_rule_on_paths_hides_only_the_past_of_a_folder_that_has_moved() {
     let worker = office.node.start_worker();
     let Office { node, ana, bob } = &office;
     let wandering = office.cell(&[(&bob.id, "r")]).await;
-    for folder in ["vault", "old/stays"] {
+    for folder in ["vault", "old/stays", "old/one"] {
         office.write(&format!("personal-files/{folder}/file"), "first").await;
     }
     let members = [(bob.id.as_str(), "r")];
     let staying = node.create_cell(&ana.token, "Stays", &["personal-files/old/stays"], &members);
     let staying = staying.await;
-    let single = node.create_cell(&ana.token, "One", &["personal-files/old/stays/file"], &members);
+    let single = node.create_cell(&ana.token, "One", &["personal-files/old/one/file"], &members);
     let single = single.await;
-    office.save("personal-files/old/stays/file", "second").await;
+    for folder in ["stays", "one"] {
+        office.save(&format!("personal-files/old/{folder}/file"), "second").await;
+    }
     office.relocate("personal-files/old", "common-files/old").await;
     office.relocate("common-files/old", "personal-files/old").await;
     office.relocate(PLANS, "personal-files/vault/plans").await;
