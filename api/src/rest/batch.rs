@@ -110,8 +110,8 @@ pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> Rest
     Ok(answer(BatchResponse { nodes }))
 }
 
-/// Returns the number of steps whose memory a change at `path` may need. Each parent that it creates
-/// takes a quarter of a step's.
+/// Returns the number of steps whose memory a change at `path` may need. Each parent that it
+/// creates takes a quarter of a step's.
 pub(super) fn steps_for(path: &str, is_recursive: bool) -> usize {
     1 + if is_recursive { path.matches('/').count() / 4 } else { 0 }
 }

@@ -30,8 +30,10 @@ impl BatchMemory {
         }
     }
 
-    /// Waits for the memory of so many steps. A small batch needs none. The caller must restart its
-    /// deadline afterwards.
+    /// Waits for the memory of the given number of steps. A small batch needs none. The caller must
+    /// restart its deadline afterwards.
+    ///
+    /// Public: it reads and changes no data.
     pub(crate) async fn reserve(
         &self,
         steps: usize,
