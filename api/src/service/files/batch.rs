@@ -363,9 +363,8 @@ impl Service {
                 })
             }
             Step::Delete { at, permanently, condition } => {
-                let request =
-                    DeleteRequest { permanently: *permanently, condition: condition.clone() };
-                batch_step::What::DeleteEntry(self.delete_command(at.subject(), request))
+                let how = DeleteRequest { permanently: *permanently, condition: condition.clone() };
+                batch_step::What::DeleteEntry(self.delete_command(at.subject(), how))
             }
             Step::UseVersion { at, version, condition } => {
                 let condition =
