@@ -37,6 +37,8 @@
       text: t`Everything new is copied to ${target}. The schedule keeps its times.`,
       calls: [['POST', '/a/skep/cluster/back-up', {}]],
     });
+
+  const EXPORT = 'skep key export';
 </script>
 
 {#if schedule?.last_error}
@@ -117,7 +119,7 @@
   <p>
     {t`Nobody can restore a backup without the recovery sheet. Print it with this command on a node, and keep it away from the cluster.`}
   </p>
-  <CopyBox label={t`Command for the recovery sheet`} text="skep key export" />
+  <CopyBox label={t`Command for the recovery sheet`} text={EXPORT} />
 </section>
 
 <style>
