@@ -98,6 +98,8 @@ fn copy_folder(from: &Path, to: &Path, texts: &BTreeMap<PathBuf, String>) -> io:
             if earlier.as_ref() != Some(&bytes) {
                 fs::write(&copy, bytes)?;
             }
+            // Some tests run scripts.
+            fs::set_permissions(&copy, found.permissions())?;
             if earlier.is_none() && text.is_none() {
                 File::open(&copy)?.set_modified(found.modified()?)?;
             }
