@@ -195,7 +195,8 @@ async fn an_idle_hook_writes_nothing_and_a_new_worker_repeats_nothing_that_was_s
     office.play(&office.bob, "PUT personal-files/a.txt one 201").await;
     let worker = office.node.start_webhooks();
     state(&office, &hook, |row| row["DeliveredAt"].is_string()).await;
-    let mut applied = office.node.metadata.watch_system();
+    // `watch_system` would announce the write of the progress late, as if it were a further one.
+    let mut applied = office.node.metadata.watch_applied(GroupId::SYSTEM).expect("a replica");
     applied.borrow_and_update();
     let quiet = tokio::time::timeout(Duration::from_secs(5), applied.changed());
     assert!(quiet.await.is_err(), "the system group was written to");
