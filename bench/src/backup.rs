@@ -80,12 +80,9 @@ pub(crate) fn row_names() -> Vec<String> {
     ROWS.iter().map(|files| files.row.to_owned()).collect()
 }
 
-/// Measures the named rows. `minio` is the server's program.
-pub(crate) async fn study(
-    options: &RunOptions,
-    minio: &Path,
-    names: &[String],
-) -> Result<Study, Fault> {
+/// Measures the named rows.
+pub(crate) async fn study(options: &RunOptions, names: &[String]) -> Result<Study, Fault> {
+    let minio = &options.study.backup.as_ref().expect("it chooses this study").join("minio");
     let mut times = Vec::new();
     let mut failures = Vec::new();
     for files in ROWS.iter().filter(|files| names.iter().any(|name| name == files.row)) {

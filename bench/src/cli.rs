@@ -55,29 +55,14 @@ pub struct RunOptions {
     #[arg(value_parser = clap::value_parser!(u32).range(1..=100))]
     pub rounds: u32,
     /// Run all rows instead of the default selection
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["StudyFlags", "rivals"])]
     pub long: bool,
-    /// Measure what more nodes gain, instead of the usual rows; with --rivals, also in MinIO and
-    /// Garage
-    #[arg(long, conflicts_with_all = ["before", "target", "long"])]
-    pub scale: bool,
+    /// The study to run instead of the usual rows
+    #[command(flatten)]
+    pub study: StudyFlags,
     /// Compare with MinIO, SeaweedFS and Garage, whose programs are in this folder
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
+    #[arg(long, value_name = "DIR")]
     pub rivals: Option<PathBuf>,
-    /// Count the instructions and allocations of small requests with valgrind
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "target", "long"])]
-    pub counts: bool,
-    /// Add this round-trip time between the nodes, and count the round trips of each request
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=100))]
-    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "target", "long"])]
-    pub delay: Option<u64>,
-    /// Compare a much used cluster with a new one
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    pub ageing: bool,
-    /// Compare clusters with ten times as many files or people, and keep them for the next run
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup", "long"])]
-    pub large: bool,
     /// With --large: the smaller number of files, rounded up to hundreds [default: 200000]
     #[arg(long, value_name = "N", requires = "large")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=9_000_000))]
@@ -86,34 +71,6 @@ pub struct RunOptions {
     #[arg(long, value_name = "N", requires = "large")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub people: Option<u64>,
-    /// Measure up to 10,000 event sockets on one node
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with = "ageing")]
-    pub sockets: bool,
-    /// Compare an encrypted cluster with a plain one
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    pub encryption: bool,
-    /// Compare downloads of files that clamd has scanned with plain ones
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup"])]
-    #[arg(conflicts_with = "large")]
-    pub scanning: bool,
-    /// Compare a versioned bucket with a plain one
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "backup"])]
-    pub versioning: bool,
-    /// Compare a cluster that has ten webhooks with one that has none
-    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
-    #[arg(conflicts_with_all = ["ageing", "large", "sockets", "encryption", "versioning"])]
-    #[arg(conflicts_with = "backup")]
-    pub webhooks: bool,
-    /// Measure backups to MinIO, whose program is in this folder, and restores from it
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
-    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]
-    pub backup: Option<PathBuf>,
-    /// Measure nothing, but run the load from which profile-guided optimisation learns
-    #[arg(long, conflicts_with_all = ["list", "before", "target"])]
-    pub train: bool,
     /// List the selected rows and exit
     #[arg(long)]
     pub list: bool,
@@ -150,8 +107,58 @@ impl RunOptions {
     }
 }
 
+/// The flags that each choose a study, and so exclude each other.
+#[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
+#[group(multiple = false)]
+pub struct StudyFlags {
+    /// Measure what more nodes gain, with --rivals also in MinIO and Garage; needs cgroups
+    #[arg(long)]
+    pub scale: bool,
+    /// Count the instructions and allocations of small requests with valgrind
+    #[arg(long)]
+    pub counts: bool,
+    /// Add this round-trip time between the nodes, and count the round trips of each request
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=100))]
+    pub delay: Option<u64>,
+    /// Compare a much used cluster with a new one
+    #[arg(long)]
+    pub ageing: bool,
+    /// Compare clusters with ten times as many files or people, and keep them for the next run
+    #[arg(long)]
+    pub large: bool,
+    /// Measure up to 10,000 event sockets on one node
+    #[arg(long)]
+    pub sockets: bool,
+    /// Compare an encrypted cluster with a plain one
+    #[arg(long)]
+    pub encryption: bool,
+    /// Compare downloads of files that clamd has scanned with plain ones
+    #[arg(long)]
+    pub scanning: bool,
+    /// Compare a versioned bucket with a plain one
+    #[arg(long)]
+    pub versioning: bool,
+    /// Compare a cluster that has ten webhooks with one that has none
+    #[arg(long)]
+    pub webhooks: bool,
+    /// Measure backups to MinIO, whose program is in this folder, and restores from it
+    #[arg(long, value_name = "DIR")]
+    pub backup: Option<PathBuf>,
+    /// Measure nothing, but run the load from which profile-guided optimisation learns
+    #[arg(long, conflicts_with = "list")]
+    pub train: bool,
+}
+
+impl StudyFlags {
+    /// Returns whether any of the flags is given.
+    pub(crate) fn is_any(&self) -> bool {
+        *self != Self::default()
+    }
+}
+
 /// Options for comparing with an external server, called the peer.
 #[derive(Args, Clone, Debug)]
+#[group(requires = "target", conflicts_with_all = ["StudyFlags", "rivals"])]
 pub struct TargetOptions {
     /// URL of a running WebDAV folder or S3 endpoint to compare with; separate several nodes with
     /// commas

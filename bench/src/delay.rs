@@ -49,12 +49,9 @@ pub(crate) fn row_names() -> Vec<String> {
     KINDS.iter().map(|kind| kind.name.to_owned()).collect()
 }
 
-/// Measures the named rows with a round-trip time of `delay` between the nodes.
-pub(crate) async fn study(
-    options: &RunOptions,
-    delay: Duration,
-    rows: &[String],
-) -> Result<Study, Fault> {
+/// Measures the named rows with the chosen round-trip time between the nodes.
+pub(crate) async fn study(options: &RunOptions, rows: &[String]) -> Result<Study, Fault> {
+    let delay = Duration::from_millis(options.study.delay.expect("it chooses this study"));
     let kinds: Vec<_> =
         KINDS.into_iter().filter(|kind| rows.iter().any(|row| row == kind.name)).collect();
     let before = options.before_name.as_deref().zip(options.before.as_deref());

@@ -92,12 +92,9 @@ pub(crate) fn row_names() -> Vec<String> {
     AIMS.iter().map(|aim| aim.row.to_owned()).collect()
 }
 
-/// Measures the named rows. The rivals' programs are in the folder `programs`.
-pub(crate) async fn study(
-    options: &RunOptions,
-    programs: &Path,
-    names: &[String],
-) -> Result<Study, Fault> {
+/// Measures the named rows.
+pub(crate) async fn study(options: &RunOptions, names: &[String]) -> Result<Study, Fault> {
+    let programs = options.rivals.as_deref().expect("it chooses this study");
     let mut rows: Vec<_> = names.iter().filter_map(|name| DuelRow::named(name)).collect();
     if rows.iter().any(DuelRow::is_cold) && !can_drop_page_cache() {
         output::progress("the cold rows are left out, because dropping the page cache needs root");

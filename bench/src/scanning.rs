@@ -6,40 +6,32 @@ use std::process::Child;
 use std::time::{Duration, Instant};
 
 use http::Method;
-use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::cli::RunOptions;
-use crate::cluster::{BenchCluster, free_ports};
+use crate::cluster::free_ports;
 use crate::fault::Fault;
-use crate::measure::Summary;
-use crate::row::{self, Unit};
+use crate::row::Row;
 use crate::side::Side;
-use crate::study::{RatioPlot, Study, StudyTable, alternate, verdict};
-use crate::table::rate_with_spread;
-use crate::workload::{PreparedData, prepare, round};
-use crate::{child, output, work_folder};
+use crate::study::Study;
+use crate::study::comparison::{Comparison, Contender, alternate};
+use crate::workload::prepare;
+use crate::{child, work_folder};
 
-const ROWS: [&str; 2] = ["3n/get/4k/c64", "3n/get/1m/c16"];
-const RATE_MIN: f64 = 0.95;
+pub(crate) const STUDY: Comparison = Comparison {
+    name: "Scanning",
+    title: "Scanned ÷ plain",
+    legend: "Rates are the median of the rounds, with half their range.",
+    sides: ["plain", "scanned"],
+    rows: &["3n/get/4k/c64", "3n/get/1m/c16"],
+    own_row: None,
+    rate_min: 0.95,
+    memory_max: None,
+};
 const CLAMD: &str = "/usr/sbin/clamd";
 /// A signature that no file of the benchmark has. `clamd` does not start without one.
 const SIGNATURE: &str = "Skep.Bench:0:*:736b657062656e63686d61726b6572\n";
 const SCANNING_MAX: Duration = Duration::from_secs(600);
-
-/// One row, measured on both clusters in alternating rounds.
-#[derive(Debug, Serialize)]
-struct ScanningCost {
-    row: String,
-    unit: Unit,
-    plain: Summary,
-    scanned: Summary,
-}
-
-struct Contender {
-    cluster: BenchCluster,
-    data: PreparedData,
-}
 
 struct Clamd(Child);
 
@@ -47,11 +39,6 @@ impl Drop for Clamd {
     fn drop(&mut self) {
         let _ended = self.0.kill().and_then(|()| self.0.wait());
     }
-}
-
-/// Returns the names of the study's rows.
-pub(crate) fn row_names() -> Vec<String> {
-    ROWS.map(str::to_owned).to_vec()
 }
 
 /// Measures the named rows.
@@ -62,33 +49,19 @@ pub(crate) async fn study(options: &RunOptions, names: &[String]) -> Result<Stud
     let folder = work_folder::cluster_folder(&options.dir)?;
     let port = free_ports(1)?;
     let _clamd = start_clamd(folder.path(), port)?;
-    let mut costs = Vec::new();
-    let mut failures = Vec::new();
-    for name in names {
-        match measure(options, name, port).await {
-            Ok(cost) => {
-                output::progress(&cost.line().join("  "));
-                costs.push(cost);
-            }
-            Err(fault) => failures.push(fault.at(name).to_string()),
+    let measure = async |row: Option<&Row>| {
+        let row = row.expect("the study has no row of its own");
+        let mut pair = [
+            Contender::start(options, "plain", 3, &[]).await?,
+            Contender::start(options, "scanned", 3, &[]).await?,
+        ];
+        for one in &mut pair {
+            prepare(&one.side, row, &mut one.data).await?;
         }
-    }
-    Ok(Study {
-        name: "Scanning",
-        tables: vec![StudyTable {
-            title: "Scanned ÷ plain",
-            legend: "Rates are the median of the rounds, with half their range.",
-            header: vec!["row", "plain", "scanned", "rate ≥ 0.95"],
-            lines: costs.iter().map(ScanningCost::line).collect(),
-        }],
-        plot: RatioPlot {
-            title: "Downloads of scanned files as a multiple of plain ones",
-            series: vec!["rate"],
-            groups: costs.iter().map(|cost| (cost.row.clone(), vec![cost.ratio()])).collect(),
-        },
-        figures: json!(costs),
-        failures,
-    })
+        scan_all(&pair[1].side, port).await?;
+        alternate(&mut pair, options.rounds, async |one| one.round(row, options).await).await
+    };
+    Ok(STUDY.study(names, measure).await)
 }
 
 fn start_clamd(folder: &Path, port: u16) -> Result<Clamd, Fault> {
@@ -101,25 +74,6 @@ fn start_clamd(folder: &Path, port: u16) -> Result<Clamd, Fault> {
     }
     let arguments = ["-c".to_owned(), folder.join("clamd.conf").display().to_string()];
     child::start(Path::new(CLAMD), &arguments, &folder.join("clamd.log")).map(Clamd)
-}
-
-async fn measure(options: &RunOptions, name: &str, port: u16) -> Result<ScanningCost, Fault> {
-    let row = row::all().into_iter().find(|row| row.id() == name);
-    let row = row.ok_or_else(|| Fault::new("the catalogue has no such row"))?;
-    let start = async |name| {
-        let cluster = BenchCluster::start_with(options.binary()?, name, &options.dir, 3, &[]);
-        let mut one = Contender { cluster: cluster.await?, data: PreparedData::default() };
-        prepare(&one.cluster.side(), &row, &mut one.data).await?;
-        Ok::<_, Fault>(one)
-    };
-    let mut plain = start("plain").await?;
-    let mut scanned = start("scanned").await?;
-    scan_all(&scanned.cluster.side(), port).await?;
-    let measured = alternate([&mut plain, &mut scanned], options.rounds, async |one| {
-        round(&one.cluster.side(), &row, &mut one.data, options.seconds).await
-    });
-    let [plain, scanned] = measured.await?;
-    Ok(ScanningCost { row: name.to_owned(), unit: row.unit(), plain, scanned })
 }
 
 /// Enables scanning, and waits until every file has a verdict.
@@ -137,19 +91,4 @@ async fn scan_all(side: &Side, port: u16) -> Result<(), Fault> {
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
     Err(Fault::new(format!("the files were not scanned within {SCANNING_MAX:?}")))
-}
-
-impl ScanningCost {
-    fn ratio(&self) -> f64 {
-        self.scanned.rate / self.plain.rate
-    }
-
-    fn line(&self) -> Vec<String> {
-        vec![
-            self.row.clone(),
-            rate_with_spread(&self.plain, self.unit),
-            rate_with_spread(&self.scanned, self.unit),
-            format!("{:.2} {}", self.ratio(), verdict(self.ratio() >= RATE_MIN)),
-        ]
-    }
 }

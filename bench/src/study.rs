@@ -1,5 +1,6 @@
 //! A study compares whole clusters instead of running rows, and has a results page of its own.
 
+pub(crate) mod comparison;
 mod plot;
 
 use std::fs;
@@ -14,7 +15,6 @@ pub(crate) use plot::RatioPlot;
 
 use crate::cli::RunOptions;
 use crate::fault::Fault;
-use crate::measure::{Round, Summary};
 use crate::output;
 use crate::results::Results;
 
@@ -56,26 +56,6 @@ impl StudyTable {
 /// Returns the word for the outcome of an aim.
 pub(crate) fn verdict(is_met: bool) -> &'static str {
     if is_met { "met" } else { "MISSED" }
-}
-
-/// Measures two systems in turn, and lets each go first in every other round.
-pub(crate) async fn alternate<T>(
-    systems: [&mut T; 2],
-    rounds: u32,
-    mut round: impl AsyncFnMut(&mut T) -> Result<Round, Fault>,
-) -> Result<[Summary; 2], Fault> {
-    let mut measured = [Vec::new(), Vec::new()];
-    for number in 0..rounds {
-        for index in if number.is_multiple_of(2) { [0, 1] } else { [1, 0] } {
-            // What one system leaves unsynced must not slow the other.
-            rustix::fs::sync();
-            measured[index].push(round(&mut *systems[index]).await?);
-        }
-    }
-    match measured.map(|rounds| Summary::of(&rounds)) {
-        [Some(first), Some(second)] => Ok([first, second]),
-        _ => Err(Fault::new("no round was measured")),
-    }
 }
 
 struct StudyTexts {

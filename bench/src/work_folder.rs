@@ -55,8 +55,8 @@ pub fn check_room(folder: &Path, all_rows: bool) -> Result<(), Fault> {
 
 /// Checks the free disk space for a run with these options.
 pub(crate) fn check_room_for(options: &RunOptions) -> Result<(), Fault> {
-    let all_rows = options.rows.is_none() && !options.scale;
-    if options.counts {
+    let all_rows = options.rows.is_none() && !options.study.is_any();
+    if options.study.counts {
         check_free(&options.dir, FREE_BYTES_MIN_OF_COUNTS)
     } else if all_rows && (options.long || options.before.is_some()) {
         check_free(&options.dir, FREE_BYTES_MIN_OF_LONG)

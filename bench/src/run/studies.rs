@@ -1,7 +1,8 @@
 //! Runs the study that a flag such as `--scale` asks for.
 
 use std::process::ExitCode;
-use std::time::Duration;
+
+use futures_util::future::LocalBoxFuture;
 
 use super::{list, supervised};
 use crate::cli::RunOptions;
@@ -12,103 +13,57 @@ use crate::{
     versioning, webhooks,
 };
 
+/// Measures the named rows of a study.
+type Measure = for<'a> fn(&'a RunOptions, &'a [String]) -> LocalBoxFuture<'a, Result<Study, Fault>>;
+
 /// Runs the study that the options ask for, or else the usual rows.
 pub(crate) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
-    if options.train {
-        return train(options);
+    check_combination(options)?;
+    if options.study.train {
+        return supervised(options, training::run(options)).map(|_| ExitCode::SUCCESS);
     }
-    if let Some(delay) = options.delay.map(Duration::from_millis) {
-        let options = &with_few_rows(options, &delay::row_names());
-        return conduct(options, delay::row_names(), async |rows| {
-            delay::study(options, delay, rows).await
-        });
-    }
-    if let Some(programs) = &options.backup {
-        let options = &with_few_rows(options, &backup::row_names());
-        return conduct(options, backup::row_names(), async |rows| {
-            backup::study(options, &programs.join("minio"), rows).await
-        });
-    }
-    if options.encryption {
-        let options = &with_few_rows(options, &encryption::row_names());
-        return conduct(options, encryption::row_names(), async |rows| {
-            encryption::study(options, rows).await
-        });
-    }
-    if options.scanning {
-        let options = &with_few_rows(options, &scanning::row_names());
-        return conduct(options, scanning::row_names(), async |rows| {
-            scanning::study(options, rows).await
-        });
-    }
-    if options.versioning {
-        let options = &with_few_rows(options, &versioning::row_names());
-        return conduct(options, versioning::row_names(), async |rows| {
-            versioning::study(options, rows).await
-        });
-    }
-    if options.webhooks {
-        let options = &with_few_rows(options, &webhooks::row_names());
-        return conduct(options, webhooks::row_names(), async |_| webhooks::study(options).await);
-    }
-    if options.ageing {
-        let options = &with_few_rows(options, &ageing::row_names());
-        return conduct(options, ageing::row_names(), async |rows| {
-            ageing::study(options, rows).await
-        });
-    }
-    if options.large {
-        let options = &with_few_rows(options, &large::row_names());
-        return conduct(options, large::row_names(), async |rows| {
-            large::study(options, rows).await
-        });
-    }
-    if options.sockets {
-        let options = &with_few_rows(options, &sockets::row_names());
-        return conduct(options, sockets::row_names(), async |rows| {
-            sockets::study(options, rows).await
-        });
-    }
-    if options.scale {
-        let all = scale::row_names(options.rivals.is_some());
-        return conduct(options, all, async |rows| scale::study(options, rows).await);
-    }
-    if let Some(programs) = &options.rivals {
-        return conduct(options, rivals::row_names(), async |rows| {
-            rivals::study(options, programs, rows).await
-        });
-    }
-    if options.counts {
-        return conduct(options, counts::row_names(), async |rows| {
-            counts::study(options, rows).await
-        });
-    }
-    super::run_rows(options)
-}
-
-fn train(options: &RunOptions) -> Result<ExitCode, Fault> {
-    let options = &with_few_rows(options, &["training".to_owned()]);
-    supervised(options, training::run(options)).map(|_| ExitCode::SUCCESS)
-}
-
-/// Names the rows of a study that writes little, so that it needs only the disk space of a few.
-fn with_few_rows(options: &RunOptions, all: &[String]) -> RunOptions {
-    RunOptions { rows: options.rows.clone().or_else(|| Some(all.join(","))), ..options.clone() }
-}
-
-/// Lists the selected rows of a study, or measures and publishes them.
-fn conduct(
-    options: &RunOptions,
-    all: Vec<String>,
-    measure: impl AsyncFnOnce(&[String]) -> Result<Study, Fault>,
-) -> Result<ExitCode, Fault> {
+    let Some((all, measure)) = chosen(options) else { return super::run_rows(options) };
     let rows = selected(all, options.rows.as_deref())?;
     if options.list {
         return Ok(list(&rows, options));
     }
-    let (study, run) = supervised(options, measure(&rows))?;
+    let (study, run) = supervised(options, measure(options, &rows))?;
     study.publish(&run, options)?;
     Ok(if study.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Returns the rows of the study that the options ask for, and the function that measures them.
+fn chosen(options: &RunOptions) -> Option<(Vec<String>, Measure)> {
+    let flags = &options.study;
+    let with_rivals = options.rivals.is_some();
+    let studies: [(bool, Vec<String>, Measure); 12] = [
+        (flags.ageing, ageing::row_names(), |o, r| Box::pin(ageing::study(o, r))),
+        (flags.backup.is_some(), backup::row_names(), |o, r| Box::pin(backup::study(o, r))),
+        (flags.counts, counts::row_names(), |o, r| Box::pin(counts::study(o, r))),
+        (flags.delay.is_some(), delay::row_names(), |o, r| Box::pin(delay::study(o, r))),
+        (flags.encryption, encryption::STUDY.row_names(), |o, r| Box::pin(encryption::study(o, r))),
+        (flags.large, large::row_names(), |o, r| Box::pin(large::study(o, r))),
+        (flags.scale, scale::row_names(with_rivals), |o, r| Box::pin(scale::study(o, r))),
+        (flags.scanning, scanning::STUDY.row_names(), |o, r| Box::pin(scanning::study(o, r))),
+        (flags.sockets, sockets::row_names(), |o, r| Box::pin(sockets::study(o, r))),
+        (flags.versioning, versioning::STUDY.row_names(), |o, r| Box::pin(versioning::study(o, r))),
+        (flags.webhooks, webhooks::STUDY.row_names(), |o, r| Box::pin(webhooks::study(o, r))),
+        (with_rivals && !flags.scale, rivals::row_names(), |o, r| Box::pin(rivals::study(o, r))),
+    ];
+    studies.into_iter().find_map(|(is_chosen, rows, measure)| is_chosen.then_some((rows, measure)))
+}
+
+/// Refuses the options that only some studies take.
+fn check_combination(options: &RunOptions) -> Result<(), Fault> {
+    let flags = &options.study;
+    if options.rivals.is_some() && flags.is_any() && !flags.scale {
+        return Err(Fault::new("--rivals can be used with no other study than --scale"));
+    }
+    let is_study = flags.is_any() || options.rivals.is_some();
+    if options.before.is_some() && is_study && !flags.counts && flags.delay.is_none() {
+        return Err(Fault::new("only the usual rows, --counts and --delay compare two commits"));
+    }
+    Ok(())
 }
 
 /// Returns the rows that a word of the filter names in full or up to a slash or, failing that, in

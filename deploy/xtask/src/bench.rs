@@ -11,14 +11,15 @@ use crate::fault::Fault;
 use crate::interrupt::Interrupt;
 use crate::profile::Profile;
 use crate::{build, output, packages, pgo, rocksdb, target};
+use clap::CommandFactory;
+use options::BenchOptions;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
-pub(crate) use options::BenchOptions;
-
 /// Runs the command.
-pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
+pub(crate) fn run(arguments: &[String]) -> Result<ExitCode, Fault> {
+    let options = BenchOptions::among(arguments).unwrap_or_else(|mistake| mistake.exit());
     if let Some(filter) = &options.micro {
         return run_micro(filter);
     }
@@ -29,37 +30,60 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
         None => target::cache_dir()?.join("bench"),
     };
     fs::create_dir_all(&folder).map_err(|cause| Fault::at("create", &folder, cause))?;
-    let bench = build_bench()?;
-    let mut command = Command::new(bench);
-    command
-        .args(options.forwarded_arguments())
-        .arg("--dir")
-        .arg(&folder)
-        .args(["--parent", &std::process::id().to_string()]);
-    if options.rivals || options.backup {
-        let flag = if options.backup { "--backup" } else { "--rivals" };
-        // Listing the rows starts no rival, so it installs none.
-        command.arg(flag).arg(if options.list { folder.clone() } else { rivals::programs()? });
+    let is_help = options.forwards("help") || options.forwarded.iter().any(|word| word == "-h");
+    if is_help {
+        output::line(&BenchOptions::command().render_help().to_string());
     }
-    if !options.list {
-        output::heading("Building");
+    let only_prints = is_help || options.forwards("list");
+    if !only_prints {
         packages::ensure(&packages::TO_BUILD)?;
-        let built = if options.pgo { pgo::skep()? } else { build::skep_in(options.profile())? };
-        let kind = if options.pgo { ", built with --pgo" } else { "" };
-        // Use a copy, because another build may replace the binary while the benchmark runs.
-        let ours = copy(&built, &folder.join("skep-measured"))?;
-        command.arg("--skep").arg(ours).args(["--commit", &(described(&root)? + kind)]);
-        if let Some(commit) = &options.compare {
-            let before = build_commit(&root, commit, options.profile(), &folder)?;
-            command.arg("--before").arg(before).args(["--before-name", commit]);
-        }
-        output::heading("Measuring");
     }
+    let bench = build_bench()?;
+    // Listing the rows finds a mistake in the options before Skep is built, and starts no rival.
+    let mut listing = bench_command(&bench, &options, &folder);
+    listing.args(options.compare.iter().flat_map(|name| ["--before", name, "--before-name", name]));
+    if only_prints {
+        return wait_for(&mut listing);
+    }
+    if wait_for(listing.arg("--list").stdout(Stdio::null()))? != ExitCode::SUCCESS {
+        return Ok(ExitCode::FAILURE);
+    }
+    let programs =
+        if options.rivals || options.backup { rivals::programs()? } else { root.clone() };
+    let mut command = bench_command(&bench, &options, &programs);
+    command.arg("--dir").arg(&folder).args(["--parent", &std::process::id().to_string()]);
+    output::heading("Building");
+    let built = if options.pgo { pgo::skep()? } else { build::skep_in(options.profile())? };
+    let kind = if options.pgo { ", built with --pgo" } else { "" };
+    // Use a copy, because another build may replace the binary while the benchmark runs.
+    let ours = copy(&built, &folder.join("skep-measured"))?;
+    command.arg("--skep").arg(ours).args(["--commit", &(described(&root)? + kind)]);
+    if let Some(commit) = &options.compare {
+        let before = build_commit(&root, commit, options.profile(), &folder)?;
+        command.arg("--before").arg(before).args(["--before-name", commit]);
+    }
+    output::heading("Measuring");
     if options.is_full_run() {
         command.arg("--results").arg(root.join("bench"));
     }
     // The benchmark also receives Ctrl-C. Stay alive until it has stopped its processes.
     let _interrupt = Interrupt::install()?;
+    wait_for(&mut command)
+}
+
+/// Returns the benchmark with the user's options. `programs` is the folder of the other stores.
+fn bench_command(bench: &Path, options: &BenchOptions, programs: &Path) -> Command {
+    let mut command = Command::new(bench);
+    command.args(&options.forwarded);
+    for (flag, is_given) in [("--rivals", options.rivals), ("--backup", options.backup)] {
+        if is_given {
+            command.arg(flag).arg(programs);
+        }
+    }
+    command
+}
+
+fn wait_for(command: &mut Command) -> Result<ExitCode, Fault> {
     let status = command
         .stdin(Stdio::null())
         .status()
@@ -83,7 +107,6 @@ fn run_micro(filter: &str) -> Result<ExitCode, Fault> {
 
 /// Builds the load generator and the limit program, the minimal server that Skep is compared with.
 pub(crate) fn build_bench() -> Result<PathBuf, Fault> {
-    rocksdb::ensure(Profile::Release)?;
     let mut command = target::cargo_for(Profile::Release)?;
     command.args(["build", "--release", "--quiet", "--package", "skep-bench"]);
     succeed(&mut command, "the benchmark cannot be built")?;
@@ -148,6 +171,7 @@ pub(crate) fn described(root: &Path) -> Result<String, Fault> {
             ":!bench/RESULTS.json",
             ":!bench/RIVALS.md",
             ":!bench/SCALING.md",
+            ":!bench/SCANNING.md",
             ":!bench/SIZE.md",
             ":!bench/SOCKETS.md",
             ":!bench/VERSIONING.md",

@@ -1,6 +1,5 @@
 //! The command-line interface.
 
-use crate::bench::BenchOptions;
 use crate::test_run::LongPart;
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
@@ -45,7 +44,12 @@ pub(crate) enum Command {
         number: String,
     },
     /// Benchmark clusters against this machine's limits and write bench/RESULTS.md
-    Bench(Box<BenchOptions>),
+    #[command(disable_help_flag = true)]
+    Bench {
+        /// The options, which --help lists
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Count the instructions of the microbenchmarks and of whole requests with valgrind, and
     /// compare them with bench/instructions.toml
     Instructions(InstructionsOptions),

@@ -51,7 +51,7 @@ fn main() -> ExitCode {
         Command::Chaos { arguments } => chaos::run(&arguments),
         Command::Env => target::print_variables(),
         Command::Tidy => tidy::run(),
-        Command::Bench(options) => bench::run(&options),
+        Command::Bench { arguments } => bench::run(&arguments),
         Command::Instructions(options) => instructions::run(&options),
     };
     match result {
