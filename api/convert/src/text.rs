@@ -1,4 +1,4 @@
-//! Decodes text as people save it: by its byte order mark, else as UTF-8, else by a guess.
+//! Decodes text as people save it: by its byte order mark, or else as `chardetng` guesses.
 //!
 //! Search, previews, the editor and imports all use this decoder, so they agree about a file. Its
 //! time and memory are linear in the input, so it needs no child process.
@@ -7,8 +7,6 @@ use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use crate::limits::ENCODING_SAMPLE_BYTES;
-
-mod western;
 
 /// The byte order mark.
 pub const BOM: &str = "\u{feff}";
@@ -45,13 +43,12 @@ impl TextEncoding {
     #[must_use]
     pub fn detect(bytes: &[u8], extent: TextExtent) -> Option<Self> {
         let sample = &bytes[..bytes.len().min(ENCODING_SAMPLE_BYTES)];
-        let marked = Encoding::for_bom(bytes).map(|(encoding, _)| encoding);
-        if let Some(encoding) = marked.or_else(|| unmarked_utf16(sample)).map(Self) {
-            let text = encoding.decode(sample, TextExtent::Beginning);
-            return (!is_binary(text.as_bytes())).then_some(encoding);
+        match Encoding::for_bom(bytes) {
+            Some((marked, _)) => {
+                (!is_binary(marked.decode(sample).0.as_bytes())).then_some(Self(marked))
+            }
+            None => (!is_binary(sample)).then(|| Self(guess(bytes, extent))),
         }
-        (!is_binary(sample))
-            .then(|| Self(if is_mostly_utf8(bytes, extent) { UTF_8 } else { code_page(bytes) }))
     }
 
     /// Looks up a label of the WHATWG Encoding Standard, such as `latin1`.
@@ -100,41 +97,19 @@ impl TextEncoding {
     }
 }
 
-/// Recognises UTF-16 by the zero halves of its spaces, digits and Latin letters.
-fn unmarked_utf16(sample: &[u8]) -> Option<&'static Encoding> {
-    let zeros = |first| sample.iter().skip(first).step_by(2).filter(|byte| **byte == 0).count();
-    let (even, odd) = (zeros(0), zeros(1));
-    let (most, least) = (even.max(odd), even.min(odd));
-    let is_lopsided = most > 1 && most > sample.len() / 25 && most > 10 * least;
-    (is_lopsided && sample.len().is_multiple_of(2)).then_some(if odd > even {
-        UTF_16LE
-    } else {
-        UTF_16BE
-    })
-}
-
 /// Texts have few control characters apart from white space and terminal codes.
 fn is_binary(sample: &[u8]) -> bool {
     let controls = sample.iter().filter(|byte| matches!(**byte, 0..=6 | 14..=25 | 28..=31));
     controls.count() > 1 + sample.len() / 32
 }
 
-/// One damaged byte must not turn all other accents of a UTF-8 text into nonsense.
-fn is_mostly_utf8(bytes: &[u8], extent: TextExtent) -> bool {
-    let (mut valid, mut invalid, mut is_cut) = (0, 0, false);
-    for chunk in bytes.utf8_chunks() {
-        valid += chunk.valid().chars().filter(|letter| !letter.is_ascii()).count();
-        is_cut = !chunk.invalid().is_empty();
-        invalid += usize::from(is_cut);
+fn guess(bytes: &[u8], extent: TextExtent) -> &'static Encoding {
+    let end = bytes.len().min(Encoding::ascii_valid_up_to(bytes) + ENCODING_SAMPLE_BYTES);
+    // The detector would say the same, but only after it has scored every other encoding.
+    if Encoding::utf8_valid_up_to(bytes) >= end {
+        return UTF_8;
     }
-    valid >= 4 * (invalid - usize::from(is_cut && extent == TextExtent::Beginning))
-}
-
-fn code_page(bytes: &[u8]) -> &'static Encoding {
-    let ascii = Encoding::ascii_valid_up_to(bytes);
-    let end = bytes.len().min(ascii + ENCODING_SAMPLE_BYTES);
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-    detector.feed(&bytes[..end], false);
-    let guess = detector.guess(None, Utf8Detection::Deny);
-    western::corrected(guess, &bytes[ascii.saturating_sub(1)..end])
+    detector.feed(&bytes[..end], end == bytes.len() && extent == TextExtent::Whole);
+    detector.guess(None, Utf8Detection::Allow)
 }

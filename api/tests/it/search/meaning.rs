@@ -36,9 +36,9 @@ async fn parts_scripts_phrases_and_typos_are_found() {
         json!({"Type": "PUT_FILE", "Path": format!("common-files/{name}"), "Contents": text})
     });
     node.call_as(&admin, "POST", "/a/tree/batch", json!({"Operations": files})).await;
-    for encoding in ["utf-16le", "utf-16be", "latin1"] {
+    for (encoding, mark) in [("utf-16le", "\u{feff}"), ("utf-16be", "\u{feff}"), ("latin1", "")] {
         let path = format!("/dav/common-files/{encoding}.txt");
-        node.dav("PUT", &path, &[], encoded("Angebot für Müller", encoding)).await;
+        node.dav("PUT", &path, &[], encoded(&format!("{mark}Angebot für Müller"), encoding)).await;
     }
     let mut book = rust_xlsxwriter::Workbook::new();
     let sheet = book.add_worksheet_with_constant_memory().unwrap();

@@ -28,6 +28,22 @@ fn no_number_format_costs_a_sheet_its_text() {
     assert!(text.ends_with("2021-01-02 02.01.2021 01/02/2021"), "{text}");
 }
 
+/// The crate `ssfmt` cannot replace our formatter until it writes these.
+#[test]
+fn months_after_hours_and_words_before_numbers_are_kept() {
+    for (pattern, value, shown) in [
+        ("hh:mm dd.mm.yyyy", 44_198.562_5, "13:30 02.01.2021"),
+        ("\"ID\"General", 123_456_789_012.0, "ID123456789012"),
+        ("0,\"k\"", 1_900.0, "2k"),
+    ] {
+        let mut book = Workbook::new();
+        let format = Format::new().set_num_format(pattern);
+        book.add_worksheet().write_with_format(0, 0, value, &format).unwrap();
+        let text = text_of(book.save_to_buffer().unwrap());
+        assert!(text.ends_with(shown), "{pattern}: {text}");
+    }
+}
+
 #[test]
 fn the_old_format_of_excel_is_read() {
     let text = text_of(std::fs::read("ui/tests/documents/Stock.xls").unwrap());

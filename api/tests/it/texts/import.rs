@@ -30,8 +30,16 @@ async fn every_layout_gives_the_same_person() {
         (2, "Username,Name,Surname\njm,Jürgen Müller,MÜLLER"),
         (2, "Benutzername|Name|Vorname\rjm|Müller|Jürgen\r"),
     ] {
-        for encoding in ["utf-8", "utf-16le", "latin1", "macintosh"] {
-            let rows = check(&node, &token, &encoded(file, encoding)).await["Rows"].take();
+        for (encoding, mark, chosen) in [
+            ("utf-8", "", ""),
+            ("utf-16le", "\u{feff}", ""),
+            ("latin1", "", ""),
+            ("macintosh", "", "macintosh"),
+        ] {
+            let bytes = encoded(&format!("{mark}{file}"), encoding);
+            let body = json!({"File": STANDARD.encode(bytes), "Encoding": chosen});
+            let answer = node.rest(&token, "POST", "/a/skep/people/check-import", &body).await;
+            let rows = answer.json()["Rows"].take();
             let expected = json!([{
                 "Line": line, "Login": "jm", "Attributes": {"displayName": "Jürgen Müller"},
                 "Problem": "", "CreateOnly": true, "GroupPath": "", "Password": "",
