@@ -36,8 +36,7 @@ impl Client {
     /// # Panics
     /// If the HTTP client cannot be built.
     pub fn new(base: &str, login: &str, password: &str) -> Self {
-        let http = reqwest::Client::builder()
-            .no_proxy()
+        let http = crate::https::plain_client()
             .timeout(Duration::from_secs(120))
             .connect_timeout(Duration::from_secs(2))
             .build()

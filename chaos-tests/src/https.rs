@@ -3,20 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
-use hyper::body::Incoming;
-use hyper::header::{AUTHORIZATION, HOST};
-use hyper::{Request, Response, StatusCode, Version};
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use reqwest::redirect::Policy;
+use reqwest::{ClientBuilder, Method, StatusCode, Version};
+use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
 
 use crate::cluster::PASSWORD;
 
@@ -26,7 +18,7 @@ const LIMIT: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub struct HttpsClient {
     address: String,
-    config: Arc<ClientConfig>,
+    http: reqwest::Client,
     version: Version,
 }
 
@@ -48,6 +40,23 @@ impl HttpsResponse {
     }
 }
 
+/// Begins a client for plain HTTP, which uses neither a proxy nor the machine's certificates.
+pub fn plain_client() -> ClientBuilder {
+    client_trusting(RootCertStore::empty(), Version::HTTP_11)
+}
+
+fn client_trusting(roots: RootCertStore, version: Version) -> ClientBuilder {
+    #[expect(deprecated, reason = "all TLS uses ring")]
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let builder = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .expect("ring supports the default TLS versions");
+    let mut config = builder.with_root_certificates(roots).with_no_client_auth();
+    config.alpn_protocols =
+        vec![if version == Version::HTTP_2 { b"h2".to_vec() } else { b"http/1.1".to_vec() }];
+    reqwest::Client::builder().tls_backend_preconfigured(config).no_proxy()
+}
+
 impl HttpsClient {
     /// Creates a client that trusts the given PEM certificate.
     ///
@@ -58,15 +67,9 @@ impl HttpsClient {
         let trusted =
             CertificateDer::from_pem_slice(certificate.as_bytes()).expect("a certificate");
         roots.add(trusted).expect("it can be trusted");
-        #[expect(deprecated, reason = "all TLS uses ring")]
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let builder = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .expect("ring supports the default TLS versions");
-        let mut config = builder.with_root_certificates(roots).with_no_client_auth();
-        config.alpn_protocols =
-            vec![if version == Version::HTTP_2 { b"h2".to_vec() } else { b"http/1.1".to_vec() }];
-        Self { address: address.to_owned(), config: Arc::new(config), version }
+        let builder = client_trusting(roots, version).redirect(Policy::none()).timeout(LIMIT);
+        let http = builder.pool_max_idle_per_host(0).build().expect("the TLS settings are valid");
+        Self { address: address.to_owned(), http, version }
     }
 
     /// Returns the HTTP version that the client uses.
@@ -92,61 +95,15 @@ impl HttpsClient {
         path: &str,
         body: Bytes,
     ) -> Result<HttpsResponse, String> {
-        let uri = format!("https://{}{path}", self.address);
-        let credentials = STANDARD.encode(format!("admin:{PASSWORD}"));
-        let request =
-            Request::builder().method(method).uri(uri).version(self.version).header("Depth", "1");
-        let request = request
-            .header(AUTHORIZATION, format!("Basic {credentials}"))
-            .body(Full::new(body))
-            .map_err(|e| e.to_string())?;
-        let asked = tokio::time::timeout(LIMIT, self.exchange(request)).await;
-        asked.map_err(|_elapsed| format!("no answer within {LIMIT:?}"))?
-    }
-
-    async fn exchange(&self, mut request: Request<Full<Bytes>>) -> Result<HttpsResponse, String> {
-        let io = TokioIo::new(self.connect().await?);
-        let response = if self.version == Version::HTTP_2 {
-            let (mut sender, connection) =
-                hyper::client::conn::http2::handshake(TokioExecutor::new(), io)
-                    .await
-                    .map_err(|error| error.to_string())?;
-            tokio::spawn(connection);
-            sender.send_request(request).await
-        } else {
-            let (mut sender, connection) = hyper::client::conn::http1::handshake(io)
-                .await
-                .map_err(|error| error.to_string())?;
-            tokio::spawn(connection);
-            request
-                .headers_mut()
-                .insert(HOST, self.address.parse().expect("an address is a header's value"));
-            let path = request.uri().path_and_query().map_or("/", |path| path.as_str()).to_owned();
-            *request.uri_mut() = path.parse().expect("a path is a URI");
-            sender.send_request(request).await
+        let method = Method::try_from(method).map_err(|error| error.to_string())?;
+        let request = self.http.request(method, format!("https://{}{path}", self.address));
+        let request = request.version(self.version).basic_auth("admin", Some(PASSWORD));
+        let asked = async {
+            let answer = request.header("Depth", "1").body(body).send().await?;
+            let status = answer.status();
+            let version = answer.version();
+            Ok(HttpsResponse { status, version, body: answer.bytes().await? })
         };
-        whole(response.map_err(|error| error.to_string())?).await
+        asked.await.map_err(|error: reqwest::Error| format!("{error:?}"))
     }
-
-    async fn connect(&self) -> Result<TlsStream<TcpStream>, String> {
-        let stream = TcpStream::connect(&self.address).await.map_err(|error| error.to_string())?;
-        let host = self.address.split(':').next().unwrap_or_default().to_owned();
-        let name = ServerName::try_from(host).map_err(|error| error.to_string())?;
-        let stream = TlsConnector::from(Arc::clone(&self.config))
-            .connect(name, stream)
-            .await
-            .map_err(|error| error.to_string())?;
-        let agreed = stream.get_ref().1.alpn_protocol();
-        match agreed {
-            Some(b"h2") if self.version == Version::HTTP_2 => Ok(stream),
-            Some(b"http/1.1") if self.version == Version::HTTP_11 => Ok(stream),
-            other => Err(format!("requested {:?}, but negotiated {other:?}", self.version)),
-        }
-    }
-}
-
-async fn whole(response: Response<Incoming>) -> Result<HttpsResponse, String> {
-    let (status, version) = (response.status(), response.version());
-    let body = response.into_body().collect().await.map_err(|error| error.to_string())?.to_bytes();
-    Ok(HttpsResponse { status, version, body })
 }

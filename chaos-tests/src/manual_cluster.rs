@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use hyper::Version;
+use reqwest::Version;
 use rustix::process::Signal;
 use tempfile::TempDir;
 use tokio::sync::MutexGuard;

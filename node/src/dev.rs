@@ -8,7 +8,6 @@
 
 mod children;
 mod plan;
-mod probe;
 mod settled;
 
 use std::fs::File;
@@ -24,6 +23,7 @@ use crate::durable_file::{self, FileError, MODE_SECRET};
 use crate::encryption::AtRest;
 use crate::form::HomeLayout;
 use crate::identity::require_member;
+use crate::readyz::{self, Readiness};
 use children::Children;
 use plan::{DevPlan, NodePlan};
 
@@ -261,13 +261,16 @@ async fn wait_until_ports_are_free(plan: &DevPlan, report: ProgressFn<'_>) -> Re
 
 async fn wait_until_ready(node: &NodePlan, children: &mut Children) -> Result<(), DevError> {
     let deadline = tokio::time::Instant::now() + READY_TIMEOUT;
+    let lacks_only_devices = format!("[\"{}\"]", crate::node::DEVICES_FAILED);
     loop {
         if let Some(ended) = children.first_ended() {
             return Err(DevError::Refused(ended.message()));
         }
-        let why = match probe::ready(node.api_port).await {
-            Ok(()) => return Ok(()),
-            Err(why) => why,
+        let why = match readyz::ask(([127, 0, 0, 1], node.api_port).into(), false).await {
+            Ok(Readiness::Ready) => return Ok(()),
+            // Such a node has started, and the operator needs it to mend its devices.
+            Ok(Readiness::NotReady(why)) if why.contains(&lacks_only_devices) => return Ok(()),
+            Ok(Readiness::NotReady(why)) | Err(why) => why,
         };
         if tokio::time::Instant::now() >= deadline {
             let log = node.log_file.display();

@@ -45,6 +45,7 @@ mod measurements;
 pub mod node;
 pub mod password;
 pub mod peers;
+mod readyz;
 pub mod rpc_server;
 pub mod status;
 pub mod storage;

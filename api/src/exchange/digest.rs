@@ -99,9 +99,10 @@ fn decode(text: &str, length_bytes: usize) -> Option<Vec<u8>> {
     if let (4, Ok(number)) = (length_bytes, u32::from_str_radix(text, 16)) {
         return Some(number.to_be_bytes().to_vec());
     }
-    if text.len() == 2 * length_bytes && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        let byte = |at: usize| u8::from_str_radix(&text[2 * at..2 * at + 2], 16).ok();
-        return (0..length_bytes).map(byte).collect();
+    if text.len() == 2 * length_bytes
+        && let Ok(bytes) = hex_simd::decode_to_vec(text)
+    {
+        return Some(bytes);
     }
     STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok().filter(|it| it.len() == length_bytes)
 }

@@ -5,15 +5,7 @@
 
 use http::HeaderMap;
 use http::header::RANGE;
-
-/// A byte range as the client requested it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RangeRequest {
-    /// From `first` to `last` inclusive, or to the end of the file.
-    From { first: u64, last: Option<u64> },
-    /// The given number of bytes at the end of the file.
-    Last(u64),
-}
+use s3s::dto::Range;
 
 /// The part of a file to serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,54 +19,33 @@ pub(crate) enum ResolvedRange {
 }
 
 /// Parses the `Range` header. Returns `None` if it is absent, invalid or unsupported.
-pub(crate) fn parse_range(headers: &HeaderMap) -> Option<RangeRequest> {
+pub(crate) fn parse_range(headers: &HeaderMap) -> Option<Range> {
     let mut values = headers.get_all(RANGE).iter();
     let (Some(value), None) = (values.next(), values.next()) else { return None };
-    let (unit, set) = value.to_str().ok()?.split_once('=')?;
-    if !unit.trim().eq_ignore_ascii_case("bytes") || set.contains(',') {
-        return None;
-    }
-    let (first, last) = set.trim().split_once('-')?;
-    let (first, last) = (first.trim(), last.trim());
-    if first.is_empty() {
-        return number(last).map(RangeRequest::Last);
-    }
-    let first = number(first)?;
-    let last = if last.is_empty() { None } else { Some(number(last)?) };
-    last.is_none_or(|last| last >= first).then_some(RangeRequest::From { first, last })
-}
-
-/// Parses a number that consists only of digits, without a sign or spaces.
-fn number(text: &str) -> Option<u64> {
-    text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok())?
+    // The library takes a missing number for 0, and the unit only in lower case.
+    Range::parse(&value.to_str().ok()?.to_ascii_lowercase()).ok().filter(|_| value != "bytes=-")
 }
 
 /// Resolves a range against a file of `size` bytes.
-pub(crate) fn resolve_range(range: Option<RangeRequest>, size: u64) -> ResolvedRange {
-    match range {
+pub(crate) fn resolve_range(range: Option<Range>, size: u64) -> ResolvedRange {
+    match range.map(|range| range.check(size)) {
         None => ResolvedRange::Whole,
-        Some(RangeRequest::From { first, .. }) if first >= size => ResolvedRange::Unsatisfiable,
-        Some(RangeRequest::From { first, last }) => {
-            let last = last.unwrap_or(u64::MAX).min(size - 1);
-            ResolvedRange::Part { offset: first, length: last - first + 1 }
+        // The library accepts a suffix of an empty file.
+        Some(Ok(part)) if !part.is_empty() => {
+            ResolvedRange::Part { offset: part.start, length: part.end - part.start }
         }
-        Some(RangeRequest::Last(0)) => ResolvedRange::Unsatisfiable,
-        Some(RangeRequest::Last(_)) if size == 0 => ResolvedRange::Unsatisfiable,
-        Some(RangeRequest::Last(bytes)) => {
-            let length = bytes.min(size);
-            ResolvedRange::Part { offset: size - length, length }
-        }
+        Some(_) => ResolvedRange::Unsatisfiable,
     }
 }
 
 /// Returns the `(offset, length)` for which to fetch metadata before the file size is known. A
 /// length of 0 means up to the end of the file.
-pub(crate) fn prefetch_range(range: Option<RangeRequest>) -> (u64, u64) {
+pub(crate) fn prefetch_range(range: Option<Range>) -> (u64, u64) {
     match range {
-        Some(RangeRequest::From { first, last }) => {
+        Some(Range::Int { first, last }) => {
             (first, last.map_or(0, |last| (last - first).saturating_add(1)))
         }
-        Some(RangeRequest::Last(_)) | None => (0, 0),
+        Some(Range::Suffix { .. }) | None => (0, 0),
     }
 }
 
@@ -83,9 +54,9 @@ mod tests {
     use http::{HeaderMap, HeaderValue, header};
     use proptest::prelude::{prop_assert, proptest};
 
-    use super::{RangeRequest, ResolvedRange, parse_range, prefetch_range, resolve_range};
+    use super::{Range, ResolvedRange, parse_range, prefetch_range, resolve_range};
 
-    fn of(value: &str) -> Option<RangeRequest> {
+    fn of(value: &str) -> Option<Range> {
         let mut headers = HeaderMap::new();
         headers.insert(header::RANGE, HeaderValue::from_str(value).expect("a value"));
         parse_range(&headers)
@@ -93,9 +64,9 @@ mod tests {
 
     #[test]
     fn only_single_byte_ranges_are_parsed() {
-        assert_eq!(of("bytes=0-99"), Some(RangeRequest::From { first: 0, last: Some(99) }));
-        assert_eq!(of("Bytes=5-"), Some(RangeRequest::From { first: 5, last: None }));
-        assert_eq!(of("bytes=-7"), Some(RangeRequest::Last(7)));
+        assert_eq!(of("bytes=0-99"), Some(Range::Int { first: 0, last: Some(99) }));
+        assert_eq!(of("Bytes=5-"), Some(Range::Int { first: 5, last: None }));
+        assert_eq!(of("bytes=-7"), Some(Range::Suffix { length: 7 }));
         for other in [
             "bytes=0-1,3-4",
             "pages=1-2",
@@ -121,7 +92,10 @@ mod tests {
         assert_eq!(of("bytes=10-"), ResolvedRange::Unsatisfiable);
         assert_eq!(of("bytes=-0"), ResolvedRange::Unsatisfiable);
         assert_eq!(resolve_range(None, 0), ResolvedRange::Whole);
-        assert_eq!(resolve_range(Some(RangeRequest::Last(1)), 0), ResolvedRange::Unsatisfiable);
+        assert_eq!(
+            resolve_range(Some(Range::Suffix { length: 1 }), 0),
+            ResolvedRange::Unsatisfiable
+        );
     }
 
     proptest! {
@@ -131,7 +105,7 @@ mod tests {
             last in proptest::option::of(0_u64..2_000),
             size in 0_u64..1_000,
         ) {
-            let range = RangeRequest::From { first, last: last.map(|last| last.max(first)) };
+            let range = Range::Int { first, last: last.map(|last| last.max(first)) };
             if let ResolvedRange::Part { offset, length } = resolve_range(Some(range), size) {
                 prop_assert!(length > 0 && offset + length <= size);
                 let (at, most) = prefetch_range(Some(range));

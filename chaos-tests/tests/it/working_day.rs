@@ -14,6 +14,7 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use skep_chaos_tests::client::Client;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions, PASSWORD};
+use skep_chaos_tests::https::plain_client;
 use skep_chaos_tests::wait::wait_for;
 
 use self::chat::ChatClient;
@@ -279,7 +280,7 @@ impl Day {
 
 /// Enters the link's password, and returns the visitor's cookie.
 async fn unlock(node: &Client, link: &Value) -> String {
-    let browser = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).build();
+    let browser = plain_client().redirect(reqwest::redirect::Policy::none()).build();
     let url = format!("{}/public/{}/unlock", node.base(), text(&link["LinkHash"]));
     let form = browser.expect("a client").post(url).form(&[("password", PASSWORD)]);
     let answer = form.send().await.expect("the node answers");

@@ -1,12 +1,10 @@
 //! Parsers for sizes, counts and durations on the command line.
 
+use bytesize::ByteSize;
 use skep_metadata::state::policy::seconds_of;
 
 /// The value that removes a limit.
 const NONE: &str = "none";
-
-/// The first letters of the units, from the smallest.
-const PREFIXES: [&str; 5] = ["k", "m", "g", "t", "p"];
 
 /// Parses a byte count with an optional unit. `none` is 0, for no limit.
 pub(super) fn size(text: &str) -> Result<u64, String> {
@@ -23,41 +21,22 @@ pub(super) fn size_with_unit(text: &str) -> Result<u64, String> {
     let unit = text.trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
     let number = &text[..text.len() - unit.len()];
     let unit = unit.trim_start();
-    let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
-    let digits = format!("{whole}{decimals}").parse::<u128>().ok();
-    let Some((digits, unit_bytes)) = digits.zip(unit_bytes(unit)) else {
-        let fault =
-            if digits.is_some() && unit.is_empty() { "has no unit" } else { "is not a size" };
-        return Err(format!("`{text}` {fault}: write a size like 500GB, 16 TB or 14.5TiB"));
-    };
-    if decimals.len() == 3 && whole.bytes().any(|digit| digit != b'0') {
-        return Err(format!(
-            "the point in `{text}` may separate thousands: use fewer decimals, or none"
-        ));
-    }
-    let scale = u32::try_from(decimals.len()).ok().and_then(|places| 10_u128.checked_pow(places));
-    let bytes = digits.checked_mul(unit_bytes).zip(scale).map(|(scaled, scale)| scaled / scale);
-    match bytes.and_then(|bytes| u64::try_from(bytes).ok()) {
-        // Rounding must not turn a limit into 0, which means that there is none.
-        Some(0) if digits > 0 => Err(format!("`{text}` is less than a byte")),
-        Some(bytes) => Ok(bytes),
-        None => Err(format!("`{text}` is too large")),
-    }
-}
-
-fn unit_bytes(unit: &str) -> Option<u128> {
     // `Mb` and the like mean bits.
-    if unit.starts_with(char::is_uppercase) && unit.get(1..) == Some("b") {
-        return None;
+    let is_bits = unit.starts_with(char::is_uppercase) && unit.get(1..) == Some("b");
+    let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
+    let is_positive = |digits: &str| digits.contains(|digit| ('1'..='9').contains(&digit));
+    let advice = "write a size like 500GB, 16 TB or 14.5TiB";
+    match format!("{number} {unit}").parse().ok().filter(|_| !is_bits) {
+        None => Err(format!("`{text}` is not a size: {advice}")),
+        Some(_) if unit.is_empty() => Err(format!("`{text}` has no unit: {advice}")),
+        Some(_) if decimals.len() == 3 && is_positive(whole) => Err(format!(
+            "the point in `{text}` may separate thousands: use fewer decimals, or none"
+        )),
+        // Rounding must not turn a limit into 0, which means that there is none.
+        Some(ByteSize(0)) if is_positive(number) => Err(format!("`{text}` is less than a byte")),
+        Some(ByteSize(u64::MAX)) => Err(format!("`{text}` is too large")),
+        Some(ByteSize(bytes)) => Ok(bytes),
     }
-    let unit = unit.to_ascii_lowercase();
-    let scaled =
-        (1..).zip(PREFIXES).find_map(|(power, prefix)| match unit.strip_prefix(prefix)? {
-            "" | "b" => Some(1_000_u128.pow(power)),
-            "i" | "ib" => Some(1_024_u128.pow(power)),
-            _ => None,
-        });
-    scaled.or_else(|| (unit == "b").then_some(1))
 }
 
 /// Parses a count. `none` is 0, for no limit.
@@ -119,7 +98,7 @@ mod tests {
         #[test]
         fn every_size_is_read_back(hundredths in 1..99_999_u64, power in 1..5_u32, gap in " ?") {
             let number = format!("{}.{:02}{gap}", hundredths / 100, hundredths % 100);
-            let prefix = PREFIXES[power as usize - 1].to_uppercase();
+            let prefix = ["K", "M", "G", "T"][power as usize - 1];
             for (ending, base) in [("", 1_000_u64), ("B", 1_000), ("iB", 1_024)] {
                 let bytes = hundredths * base.pow(power) / 100;
                 prop_assert_eq!(size_with_unit(&format!("{number}{prefix}{ending}")), Ok(bytes));

@@ -88,19 +88,7 @@ pub(super) fn clear_screen() {
 
 /// Formats a byte count with a binary unit.
 pub(super) fn bytes(count: u64) -> String {
-    const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-    if count < 1024 {
-        return format!("{count} B");
-    }
-    let (mut tenths, mut unit) = (count.saturating_mul(10) / 1024, 0);
-    if count > u64::MAX / 10 {
-        tenths = count / 1024 * 10;
-    }
-    while tenths >= 10_240 && unit + 1 < UNITS.len() {
-        tenths /= 1024;
-        unit += 1;
-    }
-    format!("{}.{} {}", tenths / 10, tenths % 10, UNITS[unit])
+    bytesize::ByteSize(count).display().iec().to_string()
 }
 
 /// Formats microseconds since the Unix epoch as an RFC 3339 time in UTC.

@@ -144,13 +144,7 @@ impl FromStr for JoinToken {
 }
 
 fn bytes_of_hex(text: &str) -> Option<[u8; 32]> {
-    let digits: Vec<u8> =
-        text.chars().map(|digit| digit.to_digit(16)?.try_into().ok()).collect::<Option<_>>()?;
-    let bytes: Vec<u8> = digits
-        .chunks_exact(2)
-        .map(|pair| pair.iter().fold(0, |byte, digit| byte << 4 | digit))
-        .collect();
-    bytes.try_into().ok().filter(|_| digits.len() == 64)
+    hex_simd::decode_to_vec(text).ok()?.try_into().ok()
 }
 
 #[cfg(test)]

@@ -170,11 +170,7 @@ pub fn fingerprint(certificate: &CertificateDer<'_>) -> [u8; 32] {
 
 /// Formats bytes as hexadecimal.
 pub fn hex(bytes: &[u8]) -> String {
-    use std::fmt::Write;
-    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("writing to a string cannot fail");
-        text
-    })
+    hex_simd::encode_to_string(bytes, hex_simd::AsciiCase::Lower)
 }
 
 pub(crate) fn sha256(bytes: &[u8]) -> [u8; 32] {

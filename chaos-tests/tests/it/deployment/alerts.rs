@@ -5,6 +5,7 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::Value;
+use skep_chaos_tests::https::plain_client;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::skipped::is_short_run;
@@ -61,9 +62,9 @@ impl Prometheus {
     }
 
     async fn query(&self, query: &str) -> Result<Vec<Value>, String> {
-        let client = reqwest::Client::builder().no_proxy().build().unwrap();
-        let request = client.get(format!("http://{}/api/v1/query", self.address));
-        let answer = async { request.query(&[("query", query)]).send().await?.json().await };
+        let client = plain_client().build().unwrap();
+        let request = client.post(format!("http://{}/api/v1/query", self.address));
+        let answer = async { request.form(&[("query", query)]).send().await?.json().await };
         let answer: Value = answer.await.map_err(|error: reqwest::Error| error.to_string())?;
         answer["data"]["result"].as_array().cloned().ok_or_else(|| answer.to_string())
     }
