@@ -2,49 +2,35 @@
 
 use http::Uri;
 
+use self::admin::{
+    acl, cluster, datasources, placement, purge, scanning, spreading, status, versioning, webhooks,
+};
+use self::files::{
+    batch, bulk, changes, locks, namespaces, search, thumbnail, tree, undo, user_meta,
+};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::route_table::{RouteTable, delete, get, post, put};
 
-pub(crate) mod acl;
 pub(crate) mod activity;
-pub(crate) mod batch;
-pub(crate) mod bulk;
+pub(crate) mod admin;
 pub(crate) mod cells_fields;
-pub(crate) mod changes;
-pub(crate) mod cluster;
 mod compressed;
-pub(crate) mod datasources;
+pub(crate) mod files;
 pub(crate) mod frontend;
 pub(crate) mod jobs;
 mod known_fields;
-pub(crate) mod locks;
 pub(crate) mod messages;
-pub(crate) mod namespaces;
-pub(crate) mod node;
 pub(crate) mod office;
 pub mod openapi;
 pub(crate) mod page;
 pub(crate) mod people;
-pub(crate) mod placement;
-pub(crate) mod policies;
-pub(crate) mod purge;
 pub(crate) mod rights;
-pub(crate) mod scanning;
-pub(crate) mod search;
 pub(crate) mod security;
 pub(crate) mod session;
 pub(crate) mod sharing;
 pub(crate) mod sign_in;
-pub(crate) mod spreading;
-pub(crate) mod status;
-pub(crate) mod thumbnail;
 pub(crate) mod tokens;
-pub(crate) mod tree;
-pub(crate) mod undo;
-pub(crate) mod user_meta;
 pub(crate) mod users;
-pub(crate) mod versions;
-pub(crate) mod webhooks;
 pub(crate) mod workspaces;
 pub(crate) mod ws;
 
@@ -56,12 +42,12 @@ pub(crate) fn routes() -> RouteTable {
         .route("/frontend/state", get(frontend::state))
         .route("/frontend/bootconf", get(frontend::boot_configuration))
         .route("/config/discovery", get(frontend::discovery))
-        .route("/config/versioning", get(policies::list))
+        .route("/config/versioning", get(versioning::list))
         .route(
             "/config/versioning/{uuid}",
-            get(policies::get).post(policies::put).delete(policies::delete),
+            get(versioning::get).post(versioning::put).delete(versioning::delete),
         )
-        .route("/config/versioning/{uuid}/preview", post(policies::preview))
+        .route("/config/versioning/{uuid}/preview", post(versioning::preview))
         .route("/config/datasource", get(datasources::list))
         .route("/config/datasource/{name}", get(datasources::get).post(datasources::change))
         .route("/graph/state/{segment}", get(workspaces::user_state))

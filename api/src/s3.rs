@@ -8,40 +8,20 @@
 //! Source: Amazon S3 API Reference, version 2006-03-01.
 
 mod address;
+mod auth;
 mod body;
-mod bucket_tags;
-mod buckets;
+mod bucket;
 mod call;
 mod cec_retries;
 mod checksum;
 mod chunked;
-mod conditions;
-mod copy;
-mod delete;
-mod encryption;
 mod failure;
-mod fixed_settings;
-mod form;
-mod get;
 mod left_out;
-mod lifecycle;
-mod list;
-mod multipart;
 mod object;
 mod object_lock;
 mod operation;
-mod policy;
-mod properties;
 mod public;
-mod put;
-mod sign_in;
-mod signature_v2;
-mod signature_v4;
-mod tags;
-mod thumbnail;
 mod version_id;
-mod versioning;
-mod versions;
 mod xml;
 
 use std::sync::Arc;
@@ -59,12 +39,17 @@ use s3s::S3ErrorCode as Code;
 use skep_admission::boxed;
 
 pub(crate) use self::address::Address;
+
+use self::auth::sign_in::{self, Authenticated};
 use self::body::RequestBody;
+use self::bucket::{
+    bucket_tags, buckets, encryption, fixed_settings, lifecycle, list, policy, versioning, versions,
+};
 use self::call::{Call, Parameters, set_header};
 pub(crate) use self::cec_retries::upload_of_cec;
 use self::failure::{S3Result, refuse};
+use self::object::{copy, delete, form, get, multipart, put, tags, thumbnail};
 use self::operation::{OnBucket, OnObject, Operation};
-use self::sign_in::Authenticated;
 use crate::app::App;
 use crate::app::failed_uploads::UploadAttempt;
 use crate::request::context::{RequestContext, Transport};

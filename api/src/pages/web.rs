@@ -28,7 +28,7 @@ use crate::exchange::site::Site;
 use crate::pages::sign_in::first_page;
 use crate::request::body::read_whole;
 use crate::request::context::RequestContext;
-use crate::rest::tree::is_writable;
+use crate::rest::files::tree::is_writable;
 use crate::secret::Secret;
 use crate::service::content::OpenRequest;
 use crate::service::files::listing::ListRequest;

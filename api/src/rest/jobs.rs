@@ -49,7 +49,7 @@ pub(crate) async fn start(
 ) -> RestResult {
     let message: StartJobRequest = request.json()?;
     let caller = request.caller().await?;
-    super::tree::refuse_conditional_headers(&request)?;
+    super::files::tree::refuse_conditional_headers(&request)?;
     crate::exchange::wire::check_value_count(message.json_parameters.as_bytes())?;
     if name == "datasource-resync" {
         return scheduler::resync(&caller, &message.json_parameters).await;

@@ -6,6 +6,7 @@ use serde::Serialize;
 use skep_metadata::state::people::is_internal;
 use utoipa::ToSchema;
 
+use super::files::{deletion, downloads, listing, nodes, uploads};
 use super::people::duty_name::DutyName;
 use crate::auth::duties;
 use crate::exchange::route_table::{RouteTable, get, post};
@@ -18,18 +19,13 @@ use crate::service::sharing::may_create_cells;
 
 pub(crate) mod bins;
 pub(crate) mod buckets;
-pub(crate) mod deletion;
-pub(crate) mod downloads;
 pub(crate) mod exposure;
 pub(crate) mod item_path;
-pub(crate) mod listing;
 pub(crate) mod merge;
-pub(crate) mod nodes;
 pub(crate) mod organisation;
 pub(crate) mod selection;
 pub(crate) mod signed;
 pub(crate) mod text;
-pub(crate) mod uploads;
 
 pub(crate) fn routes() -> RouteTable {
     RouteTable::new()

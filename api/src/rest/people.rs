@@ -16,8 +16,8 @@ use skep_metadata::state::resource_policy::Visibility;
 use skep_metadata::wire::meta::v1::ResourcePolicy;
 use skep_placement::ids::RecordId;
 
+use super::files::namespaces::policy_of;
 use super::messages::PolicyMessage;
-use super::namespaces::policy_of;
 use super::users;
 use crate::error_code::Failure;
 use crate::exchange::route_table::{RouteTable, get, post, put};

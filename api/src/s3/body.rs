@@ -19,7 +19,7 @@ use super::call::{Call, header, number};
 use super::checksum::{Algorithm, ObjectChecksum, hex, md5};
 use super::chunked::{self, ChunkSigner, Trailer};
 use super::failure::{S3Failure, S3Result, refuse};
-use super::form::FormFile;
+use super::object::form::FormFile;
 use super::operation::{OnObject, Operation};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged_piece;

@@ -5,9 +5,9 @@ use percent_encoding::percent_decode_str;
 use s3s::S3ErrorCode as Code;
 use skep_placement::ids::VersionId;
 
+use super::auth::sign_in::Credential;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::operation::{self, Operation};
-use super::sign_in::Credential;
 use super::{Address, version_id};
 use crate::app::Caller;
 

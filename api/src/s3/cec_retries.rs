@@ -6,9 +6,10 @@
 use axum::extract::Request;
 use http::Method;
 
+use super::Address;
 use super::call::{Parameters, header};
+use super::object::copy;
 use super::operation::selector;
-use super::{Address, copy};
 use crate::app::failed_uploads::WatchedUpload;
 use crate::request::context::RequestContext;
 use crate::request::quirks::Quirk;

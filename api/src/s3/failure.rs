@@ -6,7 +6,7 @@ use http::{HeaderMap, StatusCode};
 use s3s::S3ErrorCode as Code;
 use skep_metadata::state::object_id;
 
-use super::buckets::REGION;
+use super::bucket::buckets::REGION;
 use super::call::set_header;
 use super::{version_id, xml};
 use crate::app::refusals::Refused;

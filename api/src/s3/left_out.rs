@@ -7,13 +7,13 @@ use s3s::S3ErrorCode as Code;
 use s3s::dto::{AccessControlPolicy, Grant, Grantee, Permission, Type};
 
 use super::body::RequestBody;
+use super::bucket::encryption;
+use super::bucket::policy::is_public_read;
 use super::call::Call;
-use super::encryption;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::object::StoredObject;
 use super::object_lock;
 use super::operation::{OnObject, Operation};
-use super::policy::is_public_read;
 use super::xml;
 use super::xml::request::{self, SentGrant, SentGrants};
 

@@ -1,5 +1,16 @@
 //! Presents a file's version or a folder as an object.
 
+mod conditions;
+pub(super) mod copy;
+pub(super) mod delete;
+pub(super) mod form;
+pub(super) mod get;
+pub(super) mod multipart;
+pub(super) mod properties;
+pub(super) mod put;
+pub(super) mod tags;
+pub(super) mod thumbnail;
+
 use futures_util::stream;
 use http::Method;
 use skep_metadata::wire::meta::v1::{CurrentRecord, PartRecord, VersionProperties, VersionRecord};
@@ -15,7 +26,7 @@ use crate::exchange::media_type::media_type;
 use crate::exchange::range::{parse_range, prefetch_range};
 use crate::exchange::wire::seconds;
 use crate::ports::ByteStream;
-use crate::service::content::{OpenFile, OpenRequest, multipart};
+use crate::service::content::{self, OpenFile, OpenRequest};
 use crate::service::objects;
 
 /// An object that the caller may read.
@@ -85,7 +96,7 @@ impl StoredObject {
     pub(super) async fn parts(&self, caller: &Caller) -> S3Result<Vec<PartRecord>> {
         match &self.file {
             Some(file) if !self.properties.multipart_etag.is_empty() => {
-                Ok(multipart::layout(caller, file).await?)
+                Ok(content::multipart::layout(caller, file).await?)
             }
             _ => Ok(Vec::new()),
         }

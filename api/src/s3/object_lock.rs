@@ -11,13 +11,13 @@ use skep_metadata::wire::meta::v1::{
     HoldChange, LegalHold, LockRule, RetentionMode, RootRules, SetHold, VersionHold,
 };
 
+use super::auth::signature_v4::dates;
 use super::body::RequestBody;
 use super::call::Call;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::left_out::not_configured;
 use super::object::StoredObject;
 use super::operation::{OnObject, Operation};
-use super::signature_v4::dates;
 use super::xml::request;
 use crate::auth::rights::{ReadTree, WriteContent};
 use crate::service::objects::{ObjectPath, holds, rules, versioned};

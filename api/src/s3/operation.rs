@@ -5,8 +5,9 @@
 use http::request::Parts;
 use http::{HeaderMap, Method};
 
+use super::Address;
 use super::call::{Parameters, header};
-use super::{Address, copy};
+use super::object::copy;
 
 /// The parameters that select an operation even if they have a value.
 const SUBRESOURCES: [&str; 8] =

@@ -14,10 +14,12 @@ use s3s::S3ErrorCode as Code;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{PublicReading, WorkspaceRecord};
 
+use super::bucket::{buckets, list};
 use super::call::Call;
 use super::failure::{S3Result, refuse};
+use super::object::{get, properties};
 use super::operation::{OnBucket, OnObject, Operation};
-use super::{Address, buckets, get, left_out, list, properties};
+use super::{Address, left_out};
 use crate::app::{App, Caller};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::if_allowed;

@@ -48,7 +48,7 @@ impl Routes {
             .route_layer(from_fn_with_state(app.clone(), pages::language::negotiate));
         let others: Router = Router::new()
             .nest(REST_PREFIX, with_rest_errors(Router::new()))
-            .nest("/n", with_rest_errors(rest::versions::routes().into()))
+            .nest("/n", with_rest_errors(rest::files::versions::routes().into()))
             .merge(dav::routes())
             .merge(sync::routes())
             .merge(wopi::routes())
@@ -148,7 +148,8 @@ fn path_to_stat(request: &Request) -> Option<String> {
 }
 
 async fn stat(app: &App, context: &RequestContext, headers: HeaderMap, path: String) -> Response {
-    let response = rest::tree::answer_stat(app, context, &headers, &path, "").await.into_response();
+    let response =
+        rest::files::tree::answer_stat(app, context, &headers, &path, "").await.into_response();
     trim_answer(app, context, &STAT, response).await
 }
 

@@ -30,42 +30,28 @@ use crate::service::paths::place::Place;
 use crate::service::people::identity::record_id;
 use crate::service::scan_turns::ScanKind;
 
-mod arrival;
 mod backlog;
-mod carried_notes;
 mod claimed_job;
-mod duplicates;
-mod endpoints;
-mod freed_paths;
-mod home_move;
-pub(in crate::service) mod home_past;
-mod home_route;
-mod inheritance;
+pub(in crate::service) mod homes;
 mod leases;
 mod leftovers;
-mod move_across;
 mod outcome;
-mod pins;
 mod plan;
 mod position;
 pub mod record;
 mod recoveries;
-mod remove_source;
 mod repeat;
 mod restore_job;
 mod schedule;
 pub(crate) mod scheduler;
-mod staged_copy;
 mod steps;
 mod submitted;
-mod switch_over;
-mod transfer_job;
+mod transfer;
 pub(crate) mod undo_job;
 mod unrestricted;
-mod work;
 pub mod worker;
 
-pub(crate) use home_move::HomeMove;
+pub(crate) use homes::home_move::HomeMove;
 pub(crate) use outcome::{failure_of, has_failed_cleanly, has_overwritten, has_skipped};
 pub(crate) use plan::{StepState, plan_of};
 
@@ -73,7 +59,7 @@ use backlog::check_backlog;
 use submitted::StoredConditions;
 
 pub use record::{JobKind, RestoreParameters, TransferParameters, job_name, parse_job_name};
-pub use switch_over::switch_overs;
+pub use transfer::switch_over::switch_overs;
 
 /// The points at which a crash test can end the process while a home moves to another part.
 pub const FAILPOINTS: &[&str] = &["home-closed", "home-before-removal", "home-before-switch"];

@@ -11,71 +11,52 @@ use crate::people_fixtures::{Person, column, text_of};
 mod acl;
 mod apart;
 mod as_entered;
-mod banned_past;
-mod bins;
 mod browsing;
 mod canary;
-mod closed_names;
-mod consent;
 mod copied_notes;
-mod deleted;
 mod duties;
 mod explanations;
 mod future_stamps;
-mod heirs;
-mod hidden_versions;
-mod lasting;
-mod lineage;
 mod mounts;
 mod moves;
-mod named_like_bins;
-mod office;
+pub(crate) mod past;
 mod policy_rows;
-mod recreated;
-mod returning;
-mod reused_names;
 mod revocation;
 mod roots;
 mod routes;
-mod s3;
 mod saves;
-mod scripts;
 mod searching;
 mod shared_pages;
-mod stand_ins;
 mod strangers;
 mod through_shares;
-mod undeleting;
-mod undoing;
 mod uploads;
-pub(crate) mod webhooks;
 
 /// The id of the workspace `common-files`.
 pub(crate) const COMMON: &str = "04040404-0404-0404-0404-040404040404";
 
 /// A node with an administrator and two standard users.
-struct Office {
-    node: Node,
-    admin: Person,
-    ana: Person,
-    bob: Person,
+pub(crate) struct Office {
+    pub(crate) node: Node,
+    pub(crate) admin: Person,
+    pub(crate) ana: Person,
+    pub(crate) bob: Person,
 }
 
 impl Office {
     /// Starts a node on which Ana has created `paths`. Those with a dot are files.
-    async fn with(paths: &[&str]) -> Self {
+    pub(crate) async fn with(paths: &[&str]) -> Self {
         let office = Self::on(Node::start().await).await;
         office.create(paths).await;
         office
     }
 
-    async fn on(node: Node) -> Self {
+    pub(crate) async fn on(node: Node) -> Self {
         let (admin, ana, bob) =
             (node.admin().await, node.person("ana").await, node.person("bob").await);
         Self { node, admin, ana, bob }
     }
 
-    async fn create(&self, paths: &[&str]) {
+    pub(crate) async fn create(&self, paths: &[&str]) {
         for path in paths {
             let kind = if path.contains('.') { "LEAF" } else { "COLLECTION" };
             let node = json!({"Path": path, "Type": kind, "MetaStore": {"Contents": "first"}});
@@ -85,12 +66,18 @@ impl Office {
     }
 
     /// Sends a WebDAV request. `extra` is the target of a COPY or MOVE, or else the body.
-    async fn dav(&self, who: &Person, method: &str, path: &str, extra: &str) -> TestResponse {
+    pub(crate) async fn dav(
+        &self,
+        who: &Person,
+        method: &str,
+        path: &str,
+        extra: &str,
+    ) -> TestResponse {
         self.node.send(request(&who.token, method, &format!("/dav/{path}"), extra)).await
     }
 
     /// Checks the statuses of WebDAV requests, each `METHOD path [extra] status`.
-    async fn expect(&self, who: &Person, script: &str) {
+    pub(crate) async fn expect(&self, who: &Person, script: &str) {
         for line in script.lines().map(str::trim) {
             let words: Vec<&str> = line.split(' ').collect();
             let [method, path, extra @ .., status] = words.as_slice() else { panic!("{line:?}") };
@@ -99,18 +86,18 @@ impl Office {
         }
     }
 
-    async fn stat(&self, who: &Person, path: &str) -> Value {
+    pub(crate) async fn stat(&self, who: &Person, path: &str) -> Value {
         self.node.call_as(who, "GET", &format!("/a/tree/stat/{path}"), Value::Null).await["Node"]
             .take()
     }
 
     /// Returns the id of an entry that Ana can see.
-    async fn id(&self, path: &str) -> String {
+    pub(crate) async fn id(&self, path: &str) -> String {
         text_of(&self.stat(&self.ana, path).await["Uuid"])
     }
 
     /// Lists a folder, and checks that its total counts exactly the listed names.
-    async fn names(&self, who: &Person, folder: &str) -> Vec<String> {
+    pub(crate) async fn names(&self, who: &Person, folder: &str) -> Vec<String> {
         let body = json!({"NodePaths": [format!("{folder}/*")]});
         let listed = self.node.call_as(who, "POST", "/a/tree/stats", body).await;
         let paths = column(&listed["Nodes"], "/Path");
@@ -119,18 +106,18 @@ impl Office {
     }
 
     /// Adds a row for a path in `common-files`.
-    async fn set(&self, role: &str, action: &str, path: &str) -> Value {
+    pub(crate) async fn set(&self, role: &str, action: &str, path: &str) -> Value {
         let row = acl_row(role, action, COMMON, &self.id(path).await);
         self.node.call_as(&self.admin, "PUT", "/a/acl", row).await
     }
 
     /// Shares Ana's paths with Bob, and returns the slug of the cell.
-    async fn share(&self, paths: &[&str], rights: &str) -> String {
+    pub(crate) async fn share(&self, paths: &[&str], rights: &str) -> String {
         self.node.create_cell(&self.ana.token, "Work", paths, &[(&self.bob.id, rights)]).await.slug
     }
 
     /// Returns a user with a new token, and the id of that token.
-    async fn with_token(&self, who: &Person, mut fields: Value) -> (Person, String) {
+    pub(crate) async fn with_token(&self, who: &Person, mut fields: Value) -> (Person, String) {
         fields["Label"] = json!("test");
         fields["UserLogin"] = json!(who.login);
         let made = self.node.call_as(&self.admin, "POST", "/a/auth/token/personal", fields).await;
@@ -141,13 +128,13 @@ impl Office {
     }
 }
 
-fn acl_row(role: &str, action: &str, workspace: &str, node: &str) -> Value {
+pub(crate) fn acl_row(role: &str, action: &str, workspace: &str, node: &str) -> Value {
     let action = json!({"Name": action, "Value": "1"});
     json!({"RoleID": role, "Action": action, "WorkspaceID": workspace, "NodeID": node})
 }
 
 /// Builds a request. `extra` is the target of a COPY or MOVE, or else the body.
-fn request(token: &str, method: &str, uri: &str, extra: &str) -> Request<Body> {
+pub(crate) fn request(token: &str, method: &str, uri: &str, extra: &str) -> Request<Body> {
     const LOCK: &str = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope>\
                         <locktype><write/></locktype></lockinfo>";
     const PATCH: &str = "<propertyupdate xmlns='DAV:'><set><prop><x xmlns='urn:x'>1</x></prop>\
@@ -169,7 +156,7 @@ fn request(token: &str, method: &str, uri: &str, extra: &str) -> Request<Body> {
 }
 
 /// Returns the present instant as clients write it.
-fn now() -> String {
+pub(crate) fn now() -> String {
     instant::show(now_micros())
 }
 

@@ -1,5 +1,10 @@
 //! Tests the administration of versioning policies, datasources, workspaces and quotas.
 
+mod cluster;
+mod freeze;
+pub(crate) mod full_disk;
+mod workers;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

@@ -1,5 +1,8 @@
 //! Tests the WebDAV methods, including the error statuses that clients depend on.
 
+mod locks;
+mod properties;
+
 use std::sync::atomic::Ordering;
 
 use axum::body::Body;

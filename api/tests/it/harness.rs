@@ -44,11 +44,16 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 use tower::ServiceExt;
 
-use crate::test_clock::TestClock;
+use crate::harness::test_clock::TestClock;
 
+mod counted_rows;
 mod peer;
 mod port;
+pub(crate) mod shortcuts;
 mod spread;
+mod stalling_stores;
+pub(crate) mod stand_in_editor;
+mod test_clock;
 
 pub(crate) use port::FakePort;
 
@@ -318,8 +323,8 @@ pub(crate) struct Node {
     pub(crate) metadata: Metadata,
     pub(crate) admin_session: tokio::sync::OnceCell<String>,
     pub(crate) clock: TestClock,
-    pub(crate) disk: Arc<crate::full_disk::FakeDisk>,
-    pub(crate) stores: crate::stalling_stores::StallingStores,
+    pub(crate) disk: Arc<crate::administration::full_disk::FakeDisk>,
+    pub(crate) stores: crate::harness::stalling_stores::StallingStores,
     router: Router,
     pub(crate) folder: TempDir,
 }
@@ -390,10 +395,10 @@ impl Node {
     pub(crate) async fn start_at_level(level: Level, options: AppOptions) -> Self {
         let folder = TempDir::new().expect("a folder");
         let clock = TestClock::default();
-        let disk = Arc::new(crate::full_disk::FakeDisk::default());
+        let disk = Arc::new(crate::administration::full_disk::FakeDisk::default());
         let mut of_metadata = metadata_options(PathBuf::from(folder.path()), &clock);
         of_metadata.free_space = Arc::clone(&disk) as _;
-        let stores = crate::stalling_stores::StallingStores::default();
+        let stores = crate::harness::stalling_stores::StallingStores::default();
         of_metadata.stores = Arc::new(stores.clone());
         let metadata =
             Metadata::start(of_metadata, Arc::new(NoPeers)).await.expect("the metadata start");

@@ -14,7 +14,7 @@ use skep_placement::ids::{EntryId, NodeId};
 use tokio_util::sync::CancellationToken;
 
 use crate::harness::Node;
-use crate::shortcuts::COMMON;
+use crate::harness::shortcuts::COMMON;
 
 mod fairness;
 mod repeating;

@@ -1,5 +1,11 @@
 //! Tests users and user groups: who sees whom, and who may change which field.
 
+mod accounts;
+mod names;
+mod privacy;
+mod teams;
+mod user_summary;
+
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};

@@ -1,5 +1,23 @@
 //! Tests the REST API as `cec` and other Cells clients use it.
 
+mod activities;
+mod batch;
+mod cells_clients;
+mod changes;
+mod chat;
+mod fixed_fields;
+mod folder_facts;
+mod go_sdk;
+mod null_fields;
+mod openapi;
+mod page;
+mod resumable;
+mod same_entry;
+mod scripts;
+pub(crate) mod socket;
+pub(crate) mod texts;
+mod user_meta;
+
 use axum::body::Body;
 use http::Request;
 use serde_json::{Value, json};

@@ -10,9 +10,9 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use self::clamd::{Clamd, FILE_BYTES_MAX, FINDING, MARKER};
+use crate::harness::shortcuts::COMMON;
 use crate::harness::{Node, TestResponse};
 use crate::people_fixtures::{column, text_of};
-use crate::shortcuts::COMMON;
 
 impl Node {
     async fn scanner(&self, method: &str, below: &str, body: Value) -> TestResponse {

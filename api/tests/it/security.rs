@@ -1,5 +1,6 @@
 //! Tests of security policies and of the audit log's calls, and the fixtures that they share.
 
+mod audit;
 mod audit_log;
 mod audited_changes;
 mod calls;

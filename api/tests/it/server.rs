@@ -1,5 +1,16 @@
 //! Tests the server over real connections, including graceful shutdown.
 
+pub(crate) mod everyday_requests;
+mod fair_shares;
+mod held_memory;
+mod languages;
+mod outages;
+mod proxy;
+mod routing;
+mod unauthenticated;
+pub(crate) mod upload_headers;
+mod web;
+
 use std::time::Duration;
 
 use skep_api::server::{Drained, ServerOptions, serve};

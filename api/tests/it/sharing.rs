@@ -2,22 +2,16 @@
 
 mod archives;
 mod cells;
-mod cookies;
-mod countries;
 mod delegation;
 mod exposure;
-mod folder_uploads;
 mod hand_over;
 pub(crate) mod leavers_past;
 mod links;
 mod members;
-mod mounted;
 mod moved;
 mod moved_past;
 mod one_instant;
 mod protections;
-mod readers;
-mod recipients;
 mod report;
 mod resuming;
 pub(crate) mod round_trips;
@@ -26,7 +20,6 @@ mod spread_homes;
 mod stale_forms;
 mod traces;
 mod unknown_fields;
-mod visitors;
 
 use serde_json::{Value, json};
 

@@ -7,10 +7,10 @@ use serde_json::json;
 use skep_api::app::AppOptions;
 
 use crate::access::COMMON;
-use crate::everyday_requests::property;
 use crate::harness::{Node, PASSWORD};
 use crate::people_fixtures::text_of;
-use crate::upload_headers::SHA1;
+use crate::server::everyday_requests::property;
+use crate::server::upload_headers::SHA1;
 
 const UPLOAD: &str = "/remote.php/dav/uploads/admin/7";
 const TARGET: &str = "/remote.php/dav/files/Admin/common-files/f";

@@ -171,7 +171,11 @@ async fn resource_of(caller: &Caller, share: &Share) -> Result<SharedResource, F
         let cell = cards::cell(caller, share).await?;
         (cell.card.root_nodes.first().cloned(), None, Some(vec![cell]))
     };
-    Ok(SharedResource { node: node.unwrap_or_else(crate::rest::node::root_node), link, cells })
+    Ok(SharedResource {
+        node: node.unwrap_or_else(crate::rest::files::entry::root_node),
+        link,
+        cells,
+    })
 }
 
 /// Changes who may see or edit a share's card. This never gives access to its files.

@@ -24,7 +24,7 @@ use crate::app::{App, Caller};
 use crate::auth::rights::{Authorized, ReadAccount, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::rest::changes::{IdPlacement, message};
+use crate::rest::files::changes::{IdPlacement, message};
 use crate::service::activity::concerned;
 use crate::service::history::feed::{FeedPoll, Follower};
 use crate::service::paths::place::Place;

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::position::JobPosition;
 use super::record::JobKind;
 use super::submitted::StoredConditions;
-use super::work::ItemProgress;
+use super::transfer::work::ItemProgress;
 use super::{Service, job_id};
 use crate::app::remote_or_unspecified;
 use crate::error_code::Failure;

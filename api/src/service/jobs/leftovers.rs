@@ -12,14 +12,15 @@ use skep_metadata::wire::meta::v1::{DeleteEntry, EntryPath, JobRecord, JobState,
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 
 use super::claimed_job::ClaimedJob;
-use super::duplicates::{by_id, return_source};
-use super::home_route::{self, RouteChange};
+use super::homes::home_route::{self, RouteChange};
+use super::job_id;
 use super::position::JobPosition;
-use super::remove_source::hidden_source_path;
-use super::staged_copy::staged_path;
+use super::transfer::arrival;
+use super::transfer::duplicates::{by_id, return_source};
+use super::transfer::remove_source::hidden_source_path;
+use super::transfer::staged_copy::staged_path;
 use super::unrestricted::Unrestricted;
 use super::worker::cluster_context;
-use super::{arrival, job_id};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::Service;

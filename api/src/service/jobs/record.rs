@@ -127,7 +127,7 @@ pub struct TransferParameters {
     pub(crate) home_move: Option<super::HomeMove>,
     /// Set if the job copies the past of a home. Only the operator's restore sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) home_copy: Option<super::home_past::HomeCopy>,
+    pub(crate) home_copy: Option<super::homes::home_past::HomeCopy>,
     /// The lock tokens and state conditions of the original request.
     #[serde(default, skip_serializing_if = "StoredConditions::is_nothing")]
     pub(crate) submitted: StoredConditions,

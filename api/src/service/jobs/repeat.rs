@@ -10,8 +10,8 @@ use skep_metadata::wire::meta::v1::{CreateJob, JobCommand, JobRecord, command, j
 use skep_placement::ids::{EntryId, GroupId};
 
 use super::position::JobPosition;
-use super::staged_copy::staged_root;
-use super::transfer_job::{copied_entry, was_made_as};
+use super::transfer::staged_copy::staged_root;
+use super::transfer::transfer_job::{copied_entry, was_made_as};
 use super::{JobKind, TransferParameters, has_ended, job_id, transfer_label};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Administer, Authorized, Cluster, ReadTree};

@@ -7,7 +7,7 @@ use skep_raft::handle::Proposed;
 use tokio::time::Instant;
 
 use super::claimed_job::ClaimedJob;
-use super::endpoints::TransferEndpoints;
+use super::transfer::endpoints::TransferEndpoints;
 use crate::auth::rights::{Action, Authorized};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;

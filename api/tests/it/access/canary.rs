@@ -12,7 +12,7 @@ use crate::search::{find, while_indexing};
 /// of another cell.
 async fn plant(office: &Office) -> (String, String) {
     let Office { node, admin, ana, bob } = office;
-    let editor = crate::stand_in_editor::StandInEditor::start().await;
+    let editor = crate::harness::stand_in_editor::StandInEditor::start().await;
     node.call_as(admin, "PUT", "/a/skep/office", editor.settings()).await;
     office.create(&["personal-files/canary/shared/sub/a.txt"]).await;
     let cell = office.share(&["personal-files/canary/shared"], "rw").await;

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{Office, acl_row};
 use crate::people_fixtures::{column, text_of};
-use crate::socket::{Server, first_event, send};
+use crate::rest::socket::{Server, first_event, send};
 
 /// Creates or changes the workspace `both`.
 async fn put_workspace(office: &Office, roots: Value, rights: &str) -> Value {

@@ -12,8 +12,8 @@ use super::{Office, request};
 use crate::harness::{Node, now_micros};
 use crate::jobs::begin;
 use crate::people_fixtures::{Person, new_uuid, text_of};
+use crate::rest::socket::Server;
 use crate::search::while_indexing;
-use crate::socket::Server;
 
 const FOLDER: &str = "personal-files/f";
 

@@ -20,7 +20,7 @@ pub(super) const SAVES: [&str; 8] = [
 
 impl Office {
     /// Creates a file in `common-files` with three versions and a note, and returns its id.
-    pub(super) async fn document(&self, path: &str) -> String {
+    pub(crate) async fn document(&self, path: &str) -> String {
         self.create(&[&format!("common-files/{path}")]).await;
         self.play(&self.ana, &format!("PUT ~/{path} second 204\nPUT ~/{path} third 204")).await;
         self.classify(path, "blue").await;
@@ -28,7 +28,7 @@ impl Office {
     }
 
     /// Returns a file's id and its number of versions, and tells whether it has that note.
-    pub(super) async fn identity(&self, path: &str) -> (String, usize, bool) {
+    pub(crate) async fn identity(&self, path: &str) -> (String, usize, bool) {
         let path = format!("common-files/{path}");
         let body = json!({"NodePaths": [path], "Versions": true});
         let found = self.node.call_as(&self.ana, "POST", "/a/tree/stats", body).await;
@@ -55,7 +55,7 @@ impl Office {
         if answer.status == 200 { answer.text() } else { answer.status.as_str().to_owned() }
     }
 
-    pub(super) async fn text(&self, path: &str) -> String {
+    pub(crate) async fn text(&self, path: &str) -> String {
         self.dav(&self.ana, "GET", &format!("common-files/{path}"), "").await.text()
     }
 }

@@ -46,14 +46,14 @@ impl Office {
     }
 
     /// Uploads `size` bytes in Ana's name, and plays `script` after the first one.
-    pub(super) async fn put_slowly(&self, url: &str, size: usize, script: &str) -> u16 {
+    pub(crate) async fn put_slowly(&self, url: &str, size: usize, script: &str) -> u16 {
         let url = url.replace('~', "common-files");
         self.interrupt(request(&self.ana.token, "PUT", &url, &"x".repeat(size)), 1, script).await
     }
 
     /// Opens a resumable upload in Ana's name, and sends its only part. Returns the start of its
     /// URLs, up to the workspace.
-    pub(super) async fn send_parts(&self, path: &str) -> String {
+    pub(crate) async fn send_parts(&self, path: &str) -> String {
         let wanted = json!({"Path": format!("common-files/{path}"), "Size": 1, "PartBytes": 65536});
         let opened = self.node.call_as(&self.ana, "POST", "/a/skep/uploads", wanted).await;
         let url = format!("/a/skep/uploads/{}/common-files", text_of(&opened["Id"]));
@@ -64,7 +64,7 @@ impl Office {
         url
     }
 
-    pub(super) async fn call_upload(
+    pub(crate) async fn call_upload(
         &self,
         method: &str,
         url: &str,

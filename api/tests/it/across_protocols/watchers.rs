@@ -15,10 +15,10 @@ use super::protocols::Protocol;
 use super::snapshot::Snapshot;
 use super::steps::{Content, User};
 use super::world::World;
-use crate::access::webhooks::receiver::{ACCEPT, FakeReceiver};
+use crate::harness::shortcuts::RunningWorker;
 use crate::people_fixtures::text_of;
 use crate::scanning::clamd::{Clamd, FILE_BYTES_MAX};
-use crate::shortcuts::RunningWorker;
+use crate::webhooks::receiver::{ACCEPT, FakeReceiver};
 
 const FINDING: &str = "Skep.Content.";
 /// No run writes more contents.

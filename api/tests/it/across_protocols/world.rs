@@ -23,10 +23,10 @@ use super::places::{Area, CELL_FOLDER, Place, Spot, View};
 use super::protocols::{Client, Protocol};
 use super::settings::Settings;
 use super::steps::{Actor, Homes, User};
+use crate::harness::shortcuts::RunningWorker;
 use crate::harness::{Node, TestResponse};
 use crate::people_fixtures::{Person, text_of};
 use crate::shares::{TestShare, member};
-use crate::shortcuts::RunningWorker;
 
 /// A user's credentials, which do not expire.
 #[derive(Clone)]

@@ -125,7 +125,7 @@ async fn an_interrupted_copy_does_not_take_a_folder_for_its_own_past() {
         let token = node.token().await;
         node.mkdir("common-files/p").await;
         node.write("common-files/p/a", "good").await;
-        let past = format!("common-files@{}/p", crate::shortcuts::now());
+        let past = format!("common-files@{}/p", crate::harness::shortcuts::now());
         node.write("common-files/p/a", "bad").await;
         let parameters = json!({"nodes": [past], "target": "common-files/p"});
         let mut name = begin(&node, &token, "copy", &parameters).await;

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::harness::Node;
-use crate::shortcuts::now;
+use crate::harness::shortcuts::now;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transfer_that_must_not_overwrite_is_answered_alike_twice() {

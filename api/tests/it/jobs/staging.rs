@@ -14,7 +14,7 @@ use skep_placement::ids::{EntryId, GroupId};
 
 use super::{begin, end_of, exists, has_staged_copy, move_to, run, staged_path, stop_job};
 use crate::harness::Node;
-use crate::shortcuts::{COMMON, now};
+use crate::harness::shortcuts::{COMMON, now};
 
 /// Creates a folder with one file, and returns the parameters that transfer it to `common-files`.
 async fn source_folder(node: &Node) -> Value {

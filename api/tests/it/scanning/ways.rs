@@ -11,11 +11,11 @@ use tempfile::TempDir;
 use zip::ZipArchive;
 
 use super::clamd::{Clamd, FINDING, MARKER};
+use crate::harness::shortcuts::now;
+use crate::harness::stand_in_editor::{EditorSession, StandInEditor};
 use crate::harness::{Node, TestResponse};
 use crate::people_fixtures::{Person, column, text_of};
 use crate::search::{find, while_indexing};
-use crate::shortcuts::now;
-use crate::stand_in_editor::{EditorSession, StandInEditor};
 
 const FOLDER: &str = "common-files/f";
 const NAMES: [&str; 6] =

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use super::{find, while_indexing};
 use crate::harness::Node;
-use crate::texts::encoded;
+use crate::rest::texts::encoded;
 
 /// A name, a text, and queries that find only this file.
 const FILES: [(&str, &str, &[&str]); 14] = [

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::harness::Node;
+use crate::harness::shortcuts::now;
 use crate::people_fixtures::{Person, column};
-use crate::shortcuts::now;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_search_of_the_past_finds_the_names_that_the_caller_could_see() {

@@ -21,7 +21,7 @@ use tokio_tungstenite::tungstenite::Message;
 use super::{OFFICE, OUTSIDE, Office, always, deny, from_outside, since_long_ago, when};
 use crate::harness::PASSWORD;
 use crate::people_fixtures::column;
-use crate::socket::Server;
+use crate::rest::socket::Server;
 
 /// The calls that the default rules open to administrators only.
 const FOR_ADMINISTRATORS: &str = "

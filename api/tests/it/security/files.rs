@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{OFFICE, OUTSIDE, Office, always, deny, from_outside, since_long_ago, when};
-use crate::shortcuts::now;
+use crate::harness::shortcuts::now;
 
 /// Starts with the folder `d`, which contains `open.txt` and `secret.PNG`.
 async fn with_files() -> Office {

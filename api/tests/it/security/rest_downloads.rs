@@ -3,9 +3,9 @@
 use serde_json::json;
 
 use super::{OFFICE, Office, always, deny, when};
+use crate::harness::shortcuts::now;
 use crate::people_fixtures::{Person, column, text_of};
 use crate::shares::{TestShare, link_request};
-use crate::shortcuts::now;
 
 const GET: &str = "GET /a/skep/files/common-files/d/a.html";
 const HEAD: &str = "HEAD /a/skep/files/common-files/d/a.html";

@@ -269,7 +269,7 @@ async fn a_reopened_cell_does_not_show_the_time_in_which_it_had_ended() {
         office.call("PUT", "/a/share/cell", json!({"Room": room})).await
     };
     end_at(1_000.to_string()).await;
-    let meanwhile = format!("/dav/{}@{}/plan.txt", cell.slug, crate::shortcuts::now());
+    let meanwhile = format!("/dav/{}@{}/plan.txt", cell.slug, crate::harness::shortcuts::now());
     assert_eq!(office.send(&office.ana, "PUT", &format!("/dav/{PLAN}")).await.status, 204);
     end_at(in_days(2).to_string()).await;
     assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 200);
@@ -284,7 +284,7 @@ async fn a_cell_hides_its_past_although_the_stamps_of_its_datasource_are_ahead()
     let overwrite = async || office.send(&office.ana, "PUT", &format!("/dav/{PLAN}")).await.status;
     assert_eq!(overwrite().await, 204);
     let cell = office.cell(&[(&office.bob.id, "r")]).await;
-    let past = format!("/dav/{}@{}/plan.txt", cell.slug, crate::shortcuts::now());
+    let past = format!("/dav/{}@{}/plan.txt", cell.slug, crate::harness::shortcuts::now());
     let answer = office.send(&office.bob, "GET", &past).await;
     assert!(answer.status.is_client_error(), "{}", answer.text());
     assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 200);

@@ -81,7 +81,7 @@ async fn a_disabled_owner_closes_links_but_not_cells() {
 async fn links_end_at_a_hand_over_until_the_heir_opens_them() {
     let office = Office::unspread().await;
     let (link, cell) = (office.link(PLAN, json!({})).await, office.cell(&[]).await);
-    let past = format!("/a/tree/stat/{}?at={}", cell.slug, crate::shortcuts::now());
+    let past = format!("/a/tree/stat/{}?at={}", cell.slug, crate::harness::shortcuts::now());
     office.administer("DELETE", "/a/user/ana?heir=bob", Value::Null).await;
     assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
     assert_eq!(office.send(&office.bob, "GET", &past).await.status, 200, "a cell keeps its past");

@@ -1,5 +1,13 @@
 //! Public links as their owners and administrators manage them.
 
+mod cookies;
+mod countries;
+mod folder_uploads;
+mod mounted;
+mod readers;
+mod recipients;
+mod visitors;
+
 use serde_json::{Value, json};
 use skep_placement::ids::GroupId;
 

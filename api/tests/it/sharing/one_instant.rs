@@ -122,10 +122,11 @@ async fn a_member_sees_all_ten_cells_of_sixty_items() {
     let state = office.node.call_as(&office.bob, "GET", "/a/graph/state/all", Value::Null).await;
     let listed = state["Workspaces"].as_array().unwrap();
     assert_eq!(listed.iter().filter(|workspace| workspace["Label"] == "Many").count(), 10);
-    let server = crate::socket::Server::start(&office.node).await;
+    let server = crate::rest::socket::Server::start(&office.node).await;
     let mut socket = server.connect("/ws/event").await;
-    crate::socket::send(&mut socket, &json!({"@type": "subscribe", "jwt": office.bob.token})).await;
-    let said = crate::socket::receive(&mut socket).await.expect("a message");
+    crate::rest::socket::send(&mut socket, &json!({"@type": "subscribe", "jwt": office.bob.token}))
+        .await;
+    let said = crate::rest::socket::receive(&mut socket).await.expect("a message");
     assert_eq!(said["Unfollowed"].as_array().map(Vec::len), Some(8), "{said}");
     server.stop().await;
     office.close().await;
@@ -136,7 +137,7 @@ async fn a_copy_from_the_past_says_that_it_has_skipped_something() {
     let office = Office::open().await;
     let (_worker, cell) = (office.node.start_worker(), office.cell(&[]).await);
     office.write(&format!("{PLANS}/sub/gone"), "text").await;
-    let past = format!("{}@{}/sub", cell.slug, crate::shortcuts::now());
+    let past = format!("{}@{}/sub", cell.slug, crate::harness::shortcuts::now());
     office.relocate(&format!("{PLANS}/sub/gone"), "personal-files/gone").await;
     let onto = ("destination", "/dav/personal-files/copy");
     let copied = office.send_with("COPY", &format!("/dav/{past}"), onto, "").await;

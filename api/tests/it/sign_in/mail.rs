@@ -9,7 +9,7 @@ use super::smtp::SmtpServer;
 use super::{answer_step, basic_works, between, is_accepted, submit, visit};
 use crate::harness::{Node, PASSWORD, TestResponse};
 use crate::people_fixtures::{Person, column, text_of};
-use crate::socket::{Server, receive, send};
+use crate::rest::socket::{Server, receive, send};
 
 pub(super) const NEW: (&str, &str) = ("password", "chosen by mail");
 

@@ -10,9 +10,9 @@ use std::io::Cursor;
 use image::{ImageFormat, RgbImage};
 use serde_json::{Value, json};
 
-use crate::everyday_requests::property;
 use crate::harness::{Node, TestResponse};
 use crate::people_fixtures::{Person, text_of};
+use crate::server::everyday_requests::property;
 
 const FILES: &str = "/remote.php/webdav";
 const SHARES: &str = "/ocs/v2.php/apps/files_sharing/api/v1/shares";

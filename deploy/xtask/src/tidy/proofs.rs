@@ -246,6 +246,6 @@ mod tests {
 
     #[test]
     fn other_folders_are_not_checked() {
-        assert_eq!(check(&[file("api/src/rest/tree.rs", "pub fn stat(&self) {}")]), []);
+        assert_eq!(check(&[file("api/src/rest/files/tree.rs", "pub fn stat(&self) {}")]), []);
     }
 }

@@ -14,7 +14,7 @@ use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::cluster::freeze::refuse_frozen;
-use crate::service::jobs::home_past;
+use crate::service::jobs::homes::home_past;
 use crate::service::objects::buckets::is_bucket;
 use crate::service::paths::instant;
 use crate::service::paths::place::Place;

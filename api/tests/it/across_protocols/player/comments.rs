@@ -8,7 +8,7 @@ use crate::across_protocols::places::Spot;
 use crate::across_protocols::protocols::{Client, Protocol};
 use crate::across_protocols::steps::{Actor, User};
 use crate::people_fixtures::text_of;
-use crate::socket::{Server, receive, send};
+use crate::rest::socket::{Server, receive, send};
 
 impl Player<'_> {
     pub(super) async fn comment(&mut self, user: User, at: Spot) -> Played {

@@ -8,8 +8,8 @@ use crate::across_protocols::oracle::Reader;
 use crate::across_protocols::places::Spot;
 use crate::across_protocols::protocols::Protocol;
 use crate::across_protocols::steps::{Actor, Content, User};
+use crate::harness::stand_in_editor::{EditorSession, StandInEditor};
 use crate::people_fixtures::text_of;
-use crate::stand_in_editor::{EditorSession, StandInEditor};
 
 #[derive(Default)]
 pub(super) struct Editing {

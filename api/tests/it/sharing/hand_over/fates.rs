@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use crate::access::COMMON;
+use crate::harness::shortcuts::now;
 use crate::people_fixtures::{Person, text_of};
 use crate::shares::TestShare;
 use crate::sharing::{Office, PLAN, PLANS};
-use crate::shortcuts::now;
 
 pub(super) const CALL: &str = "/a/skep/user/ana/hand-over";
 

@@ -51,7 +51,8 @@ async fn a_hand_over_that_has_failed_is_repeated_without_a_loss() {
     let eva = office.node.person("eva").await;
     let cell = office.cell(&[(&eva.id, "r"), (&admin.id, "rw")]).await;
     office.link(PLAN, json!({"Label": "Public"})).await;
-    let past = format!("/a/tree/stat/{}/plan.txt?at={}", cell.slug, crate::shortcuts::now());
+    let past =
+        format!("/a/tree/stat/{}/plan.txt?at={}", cell.slug, crate::harness::shortcuts::now());
     // The caller's own lock is noticed only by the move.
     let shared = format!("{}/plan.txt", cell.slug);
     let token = lock(&office, &admin, &shared).await;

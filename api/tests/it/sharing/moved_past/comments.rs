@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::{CLOSED, OPEN, redacted_in};
 use crate::people_fixtures::{Person, column, text_of};
+use crate::rest::socket::{Server, receive, send};
 use crate::sharing::{Office, PLANS};
-use crate::socket::{Server, receive, send};
 
 /// Joins the room of a file, posts the comment if there is one, and returns the room's history.
 async fn comments(office: &Office, who: &Person, path: &str, new: Option<&str>) -> Vec<String> {

@@ -9,9 +9,9 @@ use skep_metadata::level::Level;
 
 use super::{Client, TOP, deny_outside, grant, set_top, uuid, workspace};
 use crate::access::COMMON;
-use crate::everyday_requests::property;
 use crate::harness::{Node, now_micros};
 use crate::people_fixtures::{Person, text_of};
+use crate::server::everyday_requests::property;
 use crate::sync::apps::Phone;
 use crate::sync::apps::ids::file_id;
 
