@@ -44,7 +44,7 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 use tower::ServiceExt;
 
-use crate::harness::test_clock::TestClock;
+use self::test_clock::TestClock;
 
 mod counted_rows;
 mod peer;
@@ -324,7 +324,7 @@ pub(crate) struct Node {
     pub(crate) admin_session: tokio::sync::OnceCell<String>,
     pub(crate) clock: TestClock,
     pub(crate) disk: Arc<crate::administration::full_disk::FakeDisk>,
-    pub(crate) stores: crate::harness::stalling_stores::StallingStores,
+    pub(crate) stores: stalling_stores::StallingStores,
     router: Router,
     pub(crate) folder: TempDir,
 }
@@ -398,7 +398,7 @@ impl Node {
         let disk = Arc::new(crate::administration::full_disk::FakeDisk::default());
         let mut of_metadata = metadata_options(PathBuf::from(folder.path()), &clock);
         of_metadata.free_space = Arc::clone(&disk) as _;
-        let stores = crate::harness::stalling_stores::StallingStores::default();
+        let stores = stalling_stores::StallingStores::default();
         of_metadata.stores = Arc::new(stores.clone());
         let metadata =
             Metadata::start(of_metadata, Arc::new(NoPeers)).await.expect("the metadata start");
