@@ -1,8 +1,8 @@
 // The names in archives, in any encoding. Only the last test needs a browser.
 import { test as withoutCluster } from '@playwright/test';
 import JSZip from 'jszip';
-import { decodeNames } from '../src/files/preview/archive-names';
-import { zipMembers } from '../src/files/preview/zip';
+import { decodeNames, NAME_ENCODINGS, notUnicode } from '../src/files/preview/archive-names';
+import { readTable } from '../src/upload/extract/table';
 import { openFolder, preview } from './support/documents';
 import { expect, test } from './support/fixture';
 import { inspect } from './support/inspect';
@@ -22,6 +22,9 @@ const SAMPLES = [
   ['GBK', '会议记录.doc,说明.txt', 'bbe1d2e9bcc7c2bc2e646f632ccbb5c3f72e747874'],
   ['Big5', '會議記錄.doc,說明.txt', 'b77cc4b3b04fbffd2e646f632cbba1a9fa2e747874'],
   ['EUC-KR', '회의록.hwp', 'c8b8c0c7b7cf2e687770'],
+  ['IBM720', 'تقرير المبيعات.doc', 'a2e7a9efa9209fe9eaa0efe39fa22e646f63'],
+  ['IBM862', 'דוח שנתי.doc', '8385872099909a892e646f63'],
+  ['IBM857', 'Sözleşme değişikliği.doc', '53947a6c659f6d65206465a7699f696b6c69a7692e646f63'],
   ['windows-874', 'รายงานการประชุม.doc', 'c3d2c2a7d2b9a1d2c3bbc3d0aad8c12e646f63'],
 ];
 
@@ -35,56 +38,41 @@ function zipWith(stored: string, unicodeName = 'plain') {
   return new JSZip().file(unicodeName, 'x').generateAsync({ type: 'nodebuffer', encodeFileName });
 }
 
-const namesIn = (zip: Buffer) =>
-  zipMembers(new Uint8Array(zip).buffer, zip.length)?.map(({ name }) => name) ?? [];
+async function namesIn(zip: Buffer) {
+  const read = (from: number, length: number) =>
+    Promise.resolve(new Uint8Array(zip.subarray(from, from + length)).buffer);
+  return (await readTable(read, zip.length)).map(({ name }) => name);
+}
 
-withoutCluster('Arabic and Hebrew names are guessed for their readers', () => {
-  for (const [language, text, hex] of [
-    ['ar', 'تقرير المبيعات.doc', 'a2e7a9efa9209fe9eaa0efe39fa22e646f63'],
-    ['he', 'דוח שנתי.doc', '8385872099909a892e646f63'],
-  ])
-    expect(decodeNames([Buffer.from(hex, 'hex')], '', [language]).names).toEqual([text]);
-});
-
-withoutCluster('the code page of names is guessed, whatever the language of the browser', () => {
+withoutCluster('names in a code page need a choice, and are then read in it', () => {
   for (const [encoding, text, hex] of SAMPLES) {
     const stored = Buffer.from(hex, 'hex').toString('latin1').split(',').map(latin1);
-    for (const language of ['en-US', 'ja', 'pl'])
-      expect.soft(decodeNames(stored, '', [language]).names, encoding).toEqual(text.split(','));
+    expect.soft(notUnicode(stored), encoding).not.toEqual([]);
+    expect.soft(NAME_ENCODINGS).toContain(encoding);
+    expect.soft(decodeNames(stored, encoding)).toEqual(text.split(','));
   }
 });
 
-withoutCluster('the language of the browser decides between equally good guesses', () => {
-  const stored = [Buffer.from('53947a6c659f6d65206465a7699f696b6c69a7692e646f63', 'hex')];
-  expect(decodeNames(stored, '', ['tr-TR']).names).toEqual(['Sözleşme değişikliği.doc']);
-});
-
-withoutCluster('names in Unicode are never guessed', async () => {
-  const mixed = ['東京', Buffer.from('Köln'), Buffer.from('Москва'), latin1(MARCH_IN_850)];
-  expect(decodeNames(mixed, '', []).names).toEqual([
-    '東京',
-    'Köln',
-    'Москва',
-    'Übersicht März.txt',
-  ]);
-  expect(decodeNames(mixed.slice(0, 3), '', []).encoding).toBe('UTF-8');
+withoutCluster('names in Unicode need no choice', async () => {
+  const stored = ['東京', Buffer.from('Köln'), Buffer.from('Москва')];
+  expect(decodeNames(stored)).toEqual(['東京', 'Köln', 'Москва']);
+  expect(notUnicode(stored)).toEqual([]);
 
   const zip = await zipWith('__.txt', '東京.txt');
-  expect(namesIn(zip)).toEqual(['東京.txt']);
-  for (const at of zip.keys()) namesIn(Buffer.from(zip).fill(255, at, at + 1));
+  expect(await namesIn(zip)).toEqual(['東京.txt']);
   // The field is stale once its checksum is not that of the name.
   zip.write('ab', zip.lastIndexOf('__.txt'));
-  expect(decodeNames(namesIn(zip), '', []).names).toEqual(['ab.txt']);
+  expect(decodeNames(await namesIn(zip))).toEqual(['ab.txt']);
 });
 
-test('a zip from Windows shows its names, and offers other encodings @long', async ({
-  page,
-  admin,
-}) => {
+test('a zip from Windows asks for the encoding of its names @long', async ({ page, admin }) => {
   await openFolder(page, admin, { 'a.zip': await zipWith(MARCH_IN_850) });
   await preview(page, 'a.zip');
+  await page
+    .getByLabel('Encoding of the names')
+    .selectOption({ label: 'IBM850: Übersicht März.txt' });
   await expect(page.getByRole('cell').first()).toHaveText('Übersicht März.txt');
   await inspect(page, 'zip');
-  await page.getByLabel('Wrong letters').selectOption('IBM866');
+  await page.getByLabel('Encoding of the names').selectOption('IBM866');
   await expect(page.getByRole('cell').first()).toHaveText('Ъbersicht MДrz.txt');
 });

@@ -63,6 +63,13 @@ test('a comparison contains both texts', () => {
   }
 });
 
+test('a comparison that takes too long shows both texts', () => {
+  const lines = [...Array(5000).keys()];
+  const runs = compareLines(`same\n${lines.join('\n')}`, `same\n${lines.reverse().join('\n')}`, 1);
+  const texts = runs.filter(({ text }) => text === 'same');
+  expect(texts.map(({ kind }) => kind)).toEqual(['removed', 'added']);
+});
+
 test('sorting in steps gives the natural order of Intl', () => {
   const { compare } = new Intl.Collator('en', { numeric: true, sensitivity: 'base' });
   const names = Array.from(

@@ -56,6 +56,43 @@ test('a save keeps the encoding, and a conflict keeps both texts', async ({ page
   expect(String(await admin.get(`${folder}/a (2).txt`))).toContain('Grüße\r\nmine東');
 });
 
+test('the editor offers another encoding, and changes no untouched byte @long', async ({
+  page,
+  admin,
+}) => {
+  const mac = Buffer.from('J\x9frgen K\x9ahler', 'latin1');
+  const damaged = Buffer.concat([Buffer.from('\ufeffGrüße '), Buffer.of(0xff)]);
+  const folder = await openFolder(page, admin, { 'mac.txt': mac, 'damaged.txt': damaged });
+  await choose(page, 'mac.txt', 'Edit');
+  await expect(page.getByText('The encoding is a guess')).toBeVisible();
+  await expect(editor(page)).toBeFocused();
+  await page.getByLabel('Wrong letters').selectOption('macintosh');
+  await expect(editor(page)).toHaveText('Jürgen Köhler');
+  await inspect(page, 'guess');
+  await append(page, ' ü');
+  await expect(page.getByLabel('Wrong letters')).toBeDisabled();
+  await save(page);
+  expect(await admin.get(`${folder}/mac.txt`)).toEqual(Buffer.from([...mac, 0x20, 0x9f]));
+  await press(page, 'Close');
+
+  await choose(page, 'damaged.txt', 'Edit');
+  await expect(page.getByText('can only be saved as a copy')).toBeVisible();
+  await inspect(page, 'damaged');
+  await append(page, '!');
+  await page.keyboard.press('Control+s');
+  await expect(page.getByText('All changes saved')).toBeVisible();
+  expect(await admin.get(`${folder}/damaged.txt`)).toEqual(damaged);
+  expect(String(await admin.get(`${folder}/damaged (2).txt`))).toContain('!');
+  await press(page, 'Close');
+
+  await choose(page, 'damaged.txt', 'Edit');
+  await page.getByLabel('Wrong letters').selectOption('windows-1252');
+  await expect(editor(page)).toContainText('ÿ');
+  await append(page, '!');
+  await save(page);
+  expect(await admin.get(`${folder}/damaged.txt`)).toEqual(Buffer.from([...damaged, 0x21]));
+});
+
 test('a new Markdown file survives Escape, another writer and a deletion @long', async ({
   page,
   admin,

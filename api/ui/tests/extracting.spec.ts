@@ -27,6 +27,10 @@ test('an archive becomes a folder, unless it leads out of that', async ({ page, 
   await press(dialog, 'Cancel');
 
   await choose(page, 'Hive.zip', 'Extract…');
+  await expect(dialog).toContainText('aren’t Unicode');
+  await expect(button(dialog, 'Extract')).toBeDisabled();
+  await inspect(page, 'asking');
+  await dialog.getByLabel('Encoding of the names').selectOption('IBM850');
   await expect(dialog).toContainText('Hive gets 3 files');
   await expect(dialog).toContainText('1 file gets another name');
   await inspect(page, 'extract');

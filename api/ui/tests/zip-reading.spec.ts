@@ -14,16 +14,16 @@ const rangesOf =
   (from, length) =>
     Promise.resolve(new Uint8Array(archive.subarray(from, from + length)).buffer);
 
-async function plan(archive: Buffer) {
-  const members = await readTable(rangesOf(archive), archive.length);
+async function plan(archive: Buffer, encoding = '', read = rangesOf(archive)) {
+  const members = await readTable(read, archive.length);
   const stored = members.map(({ name }) => name);
-  return planOf(members, decodeNames(stored, '', []).names);
+  return planOf(members, decodeNames(stored, encoding));
 }
 
-async function extracted(archive: Buffer) {
+async function extracted(archive: Buffer, encoding = '') {
   const texts: Record<string, string> = {};
-  for (const { path, member } of (await plan(archive)).files) {
-    const bytes = await new MemberReader(member, rangesOf(archive)).read(0, member.size);
+  for (const { path, member } of (await plan(archive, encoding)).files) {
+    const bytes = await new MemberReader(member).read(0, member.size);
     texts[path] = Buffer.from(bytes).toString();
   }
   return texts;
@@ -41,9 +41,12 @@ test('every form of archive gives the same files', async () => {
   const members = Object.entries(texts).map(([name, content]) => ({ name, content }));
   const streamed = new JSZip();
   for (const { name, content } of members) streamed.file(name, content);
+  const hollow = zip(members);
+  hollow.writeUInt16LE(8, hollow.lastIndexOf('PK\x01\x02') + 10);
   const forms = {
     plain: zip(members),
     stored: zip(members.map((member) => ({ ...member, method: 0 }))),
+    'deflated without a byte': hollow,
     zip64: zip(members, { isZip64: true }),
     windows: zip(members.map((it) => ({ ...it, name: it.name.replace('/', '\\') }))),
     mac: zip([
@@ -84,7 +87,7 @@ test('no file takes the place of another, and empty folders are kept', async () 
   });
   // In Shift JIS, the second byte of 表 is a backslash.
   const japanese = zip([{ name: Buffer.from('835c8374836788ea9797955c', 'hex') }]);
-  expect(await extracted(japanese)).toEqual({ ソフト一覧表: '' });
+  expect(await extracted(japanese, 'Shift_JIS')).toEqual({ ソフト一覧表: '' });
 });
 
 test('an archive that is unsafe, too large or unreadable is refused by its table', async () => {
@@ -103,13 +106,6 @@ test('an archive that is unsafe, too large or unreadable is refused by its table
       zip(named(...Array.from({ length: ITEMS_MAX / 100 + 1 }, (_, top) => top + '/d'.repeat(99)))),
     ],
     ['split', part],
-    [
-      'damaged',
-      zip([
-        { name: 'a', content: 'text' },
-        { name: 'b', content: 'text', offset: 0 },
-      ]),
-    ],
     ['damaged', good.subarray(0, -1)],
     ['damaged', Buffer.alloc(0)],
   ];
@@ -123,6 +119,11 @@ test('a wrong size, checksum or byte never gives a file', async () => {
       const archive = zip([{ name: 'a', content, method, ...wrong }]);
       expect.soft(await faultOf(extracted(archive))).toBe('damaged-member');
     }
+  const overlapping = zip([
+    { name: 'a', content },
+    { name: 'b', content, offset: 0 },
+  ]);
+  expect(await faultOf(extracted(overlapping))).toBe('damaged-member');
   const good = zip([{ name: 'a', content }], { isZip64: true });
   for (const at of good.keys()) {
     const texts = await extracted(Buffer.from(good).fill(255, at, at + 1)).catch((error) => {
@@ -137,14 +138,35 @@ test('parts are read in any order, and a lost request is not taken for damage', 
   const content = randomBytes(1_000_000);
   const archive = zip([{ name: 'a', content }]);
   const lost = new TypeError('the connection failed');
-  let failsFrom = 500_000;
-  const reader = new MemberReader((await plan(archive)).files[0].member, (from, length) =>
+  let failsFrom = Infinity;
+  const { files } = await plan(archive, '', (from, length) =>
     from > failsFrom ? Promise.reject(lost) : rangesOf(archive)(from, length),
   );
+  const reader = new MemberReader(files[0].member);
+  failsFrom = 500_000;
   expect(await faultOf(reader.read(600_000, 700_000))).toBe(lost);
   failsFrom = Infinity;
   for (const from of [0, 600_000, 900_000, 600_000, 5]) {
     const part = await reader.read(from, from + 200_000);
     expect(content.subarray(from, from + 200_000).equals(part)).toBe(true);
+  }
+});
+
+test('the last part of a damaged file is withheld, and a paused file is not read ahead', async () => {
+  const content = randomBytes(4_000_000);
+  for (const method of [0, 8]) {
+    const archive = zip([{ name: 'a', content, method, crc: 1 }]);
+    let readBytes = 0;
+    const { files } = await plan(archive, '', (from, length) => {
+      readBytes += length;
+      return rangesOf(archive)(from, length);
+    });
+    const paused = new MemberReader(files[0].member);
+    await paused.read(0, 1000);
+    expect(await faultOf(new MemberReader(files[0].member).read(3_999_999, 4_000_000))).toBe(
+      'damaged-member',
+    );
+    expect(readBytes).toBeLessThan(5_000_000);
+    paused.release();
   }
 });

@@ -7,10 +7,11 @@
     used: string;
     /** The person's choice, or an empty string. */
     chosen: string;
-    /** The choices, unless they are those in which the server reads texts. */
-    offered?: string[];
+    /** Shows the field for Unicode too. */
+    isDoubtful?: boolean;
+    disabled?: boolean;
   }
-  let { used, chosen = $bindable(), offered }: Props = $props();
+  let { used, chosen = $bindable(), isDoubtful, disabled }: Props = $props();
 
   const OFFERED = [
     'UTF-8',
@@ -18,13 +19,19 @@
     ...'windows-874 macintosh ISO-8859-2 ISO-8859-15 KOI8-U IBM866'.split(' '),
     ...'Shift_JIS EUC-JP GBK Big5 EUC-KR'.split(' '),
   ];
+  const isGuess = $derived(!chosen && !used.startsWith('UTF'));
 </script>
 
-{#if chosen || !used.startsWith('UTF')}
+{#if isGuess || chosen || isDoubtful}
   <label class="line wrap small soft">
+    {#if isGuess}{t`The encoding is a guess.`}{/if}
     {t`Wrong letters? Choose another encoding:`}
-    <select class="chip" bind:value={() => chosen || used, (name: string) => (chosen = name)}>
-      {#each new Set([...(offered ?? OFFERED), used]) as name (name)}<option>{name}</option>{/each}
+    <select
+      class="chip"
+      {disabled}
+      bind:value={() => chosen || used, (name: string) => (chosen = name)}
+    >
+      {#each new Set([...OFFERED, used]) as name (name)}<option>{name}</option>{/each}
     </select>
   </label>
 {/if}

@@ -3,6 +3,7 @@
   import { saveBlob } from '../../core/api';
   import { confirm } from '../../core/overlays.svelte';
   import { t } from '../../language/language';
+  import EncodingField from '../../ui/EncodingField.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import { modal } from '../../ui/modal';
   import Problem from '../../ui/Problem.svelte';
@@ -14,16 +15,23 @@
   import { Draft } from './draft.svelte';
   import TheirText from './TheirText.svelte';
 
-  let { item, file, onclose }: { item: Item; file: FileText; onclose: () => void } = $props();
+  let {
+    item,
+    file,
+    encoding,
+    onclose,
+  }: { item: Item; file: FileText; encoding: string; onclose: () => void } = $props();
 
-  const draft = untrack(() => new Draft(item, file));
+  const draft = untrack(() => new Draft(item, file, encoding));
   const isMarkdown = /\.(md|markdown)$/i.test(draft.item.name);
-  const setup = {
+  const setup = () => ({
     text: draft.text,
     label: t`Your text`,
     isMarkdown,
+    // A person who is trying encodings stays in their list.
+    takesFocus: draft.readings === 0,
     onchange: (text: string) => (draft.text = text),
-  };
+  });
   const status = $derived(
     draft.isSaving ? t`Saving…` : draft.isChanged ? t`Not saved yet` : t`All changes saved`,
   );
@@ -84,14 +92,20 @@
         disabled={!draft.isChanged}
         onclick={() => draft.save()}
       >
-        {t`Save`}
+        {draft.base.Exact ? t`Save` : t`Save as a copy`}
       </button>{/if}
     <IconButton icon="close" label={t`Close`} onclick={close} />
   </header>
   <div class="work">
     {#if !draft.base.Exact}<p class="note is-warn">
-        {t`Some bytes of this file don't fit its encoding. Saving changes them.`}
+        {t`Some bytes of this file don't fit its encoding, so your changes can only be saved as a copy. To edit the file itself, choose another encoding first.`}
       </p>{/if}
+    <EncodingField
+      used={draft.base.Encoding}
+      isDoubtful={!draft.base.Exact}
+      disabled={draft.isChanged}
+      bind:chosen={() => draft.chosen, (name) => void draft.readAs(name)}
+    />
     {#if draft.theirs}
       <p class="note is-warn" role="alert">
         {t`Somebody else has saved this file meanwhile. Take what you need from their text and save yours as the next version, or keep both as separate files.`}
@@ -104,11 +118,11 @@
     <div class="panes">
       <div class="pane">
         {#if draft.theirs}<h3>{t`Your text`}</h3>{/if}
-        <div
-          class="box"
-          hidden={isPreviewing}
-          {@attach (host: HTMLElement) => mountEditor(host, setup)}
-        ></div>
+        {#key draft.readings}<div
+            class="box"
+            hidden={isPreviewing}
+            {@attach (host: HTMLElement) => mountEditor(host, untrack(setup))}
+          ></div>{/key}
         <!-- svelte-ignore a11y_no_noninteractive_tabindex (it scrolls) -->
         {#if isPreviewing}<div class="box" tabindex="0">
             <Rendered item={draft.item} text={draft.text} />

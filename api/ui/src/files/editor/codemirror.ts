@@ -77,11 +77,13 @@ interface Setup {
   text: string;
   label: string;
   isMarkdown: boolean;
+  takesFocus: boolean;
   onchange: (text: string) => void;
 }
 
 /** Shows an editor in `host`, and returns a function that removes it. */
-export function mountEditor(host: HTMLElement, { text, label, isMarkdown, onchange }: Setup) {
+export function mountEditor(host: HTMLElement, setup: Setup) {
+  const { text, label, isMarkdown, onchange } = setup;
   // Only in a shadow root does CodeMirror add its styles in a way that the security policy allows.
   const root = host.attachShadow({ mode: 'open', delegatesFocus: true });
   const extensions = [
@@ -95,6 +97,6 @@ export function mountEditor(host: HTMLElement, { text, label, isMarkdown, onchan
   ];
   const view = new EditorView({ doc: text, extensions, root, parent: root });
   // The dialog opens after its contents are mounted.
-  queueMicrotask(() => view.focus());
+  if (setup.takesFocus) queueMicrotask(() => view.focus());
   return () => view.destroy();
 }

@@ -42,7 +42,7 @@ export const edit = (item: Item, encoding = '') =>
       import('./Editor.svelte'),
     ]);
     if (!file.Complete) throw new Error(t`Only texts of up to 1 MB can be edited here`);
-    openDialog(editor.default, { item, file });
+    openDialog(editor.default, { item, file, encoding });
   });
 
 /** Asks for a name, creates an empty file and opens it. */

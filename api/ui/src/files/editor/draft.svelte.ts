@@ -1,7 +1,7 @@
 // A text that is being edited.
 //
 // Invariant: a save replaces only a version that the person has seen, and a failed save changes
-// neither the file nor the draft.
+// neither the file nor the draft. A file with bytes that its text cannot restore is never replaced.
 
 import { hasCode, retrying } from '../../core/api';
 import { session } from '../../core/session.svelte';
@@ -19,9 +19,13 @@ export class Draft {
   /** The version that was opened or last saved. */
   base: FileText;
   text: string;
+  /** The encoding that the person has chosen, or an empty string. */
+  chosen: string;
   /** The version that somebody else has saved meanwhile. */
   theirs = $state.raw<FileText>();
   error = $state.raw<unknown>();
+  /** Counts how often the text was replaced by another reading of the file. */
+  readings = $state(0);
   isSaving = $state(false);
   /** True if the file's encoding lacks a character of the text. */
   needsUnicode = $state(false);
@@ -29,21 +33,41 @@ export class Draft {
   copiedTo = $state('');
   readonly isChanged: boolean;
 
-  constructor(item: Item, file: FileText) {
+  constructor(item: Item, file: FileText, chosen: string) {
+    this.chosen = $state(chosen);
     this.item = $state.raw(item);
     this.base = $state.raw(file);
     this.text = $state(withPlainEnds(file.Text));
     this.isChanged = $derived(this.text !== withPlainEnds(this.base.Text));
   }
 
+  /** Reads the file again in another encoding, unless the person types meanwhile. */
+  async readAs(encoding: string) {
+    const { base, chosen } = this;
+    this.chosen = encoding;
+    try {
+      const file = await decodeFile(this.item, undefined, encoding);
+      if (this.chosen !== encoding) return;
+      if (!file.Complete) throw new Error(t`Only texts of up to 1 MB can be edited here`);
+      if (this.isChanged || this.base !== base) this.chosen = chosen;
+      else {
+        [this.base, this.text, this.error] = [file, withPlainEnds(file.Text), undefined];
+        this.readings++;
+      }
+    } catch (error) {
+      [this.chosen, this.error] = [chosen, error];
+    }
+  }
+
   save() {
+    if (!this.base.Exact) return this.saveCopy();
     return this.#saveBy(async (bytes) => {
       try {
         return await storeFile(this.item.path, bytes, (this.theirs ?? this.base).Etag);
       } catch (error) {
         if (!isOvertaken(error)) throw error;
       }
-      const current = await decodeFile(this.item).catch(ifMissing);
+      const current = await decodeFile(this.item, undefined, this.chosen).catch(ifMissing);
       if (!current?.Complete)
         throw new Error(t`The file has been moved, deleted or replaced. Save your text as a copy`);
       this.theirs = current;
@@ -70,6 +94,7 @@ export class Draft {
   /** The mark tells programs that expect the old code page about the change. */
   saveAsUnicode() {
     this.base = { ...this.base, Encoding: 'UTF-8', Bom: true };
+    this.chosen = '';
     return this.save();
   }
 

@@ -14,7 +14,7 @@ export function withEndsOf(original: string, edited: string) {
   if (count(usual) === ends.length) return edited.replaceAll('\n', usual);
   const pieces = [];
   let line = 0;
-  for (const { kind, text } of compareLines(withPlainEnds(original), edited)) {
+  for (const { kind, text } of compareLines(withPlainEnds(original), edited, Infinity)) {
     if (kind !== 'removed') pieces.push(text, (kind === 'same' && ends[line]) || usual);
     if (kind !== 'added') line++;
   }

@@ -15,22 +15,21 @@
   } from '../../files/item';
   import type { Listing } from '../../files/listing';
   import { freePath } from '../../files/operations';
-  import { decodeNames, NAME_ENCODINGS } from '../../files/preview/archive-names';
+  import { decodeNames, notUnicode } from '../../files/preview/archive-names';
+  import NameEncoding from '../../files/preview/NameEncoding.svelte';
   import { t } from '../../language/language';
   import AccessLine from '../../sharing/AccessLine.svelte';
   import Dialog from '../../ui/Dialog.svelte';
-  import EncodingField from '../../ui/EncodingField.svelte';
   import Fold from '../../ui/Fold.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import Problem from '../../ui/Problem.svelte';
   import Skeleton from '../../ui/Skeleton.svelte';
   import TextField from '../../ui/TextField.svelte';
-  import { extract, rangesOf } from './extract';
+  import { inBlocks } from './blocks';
+  import { extract } from './extract';
   import { planOf, type Plan } from './plan';
   import { readTable } from './table';
   import { worded } from './wording';
-
-  const EXAMPLES_MAX = 3;
 
   let { item, onclose }: { item: Item; onclose: () => void } = $props();
 
@@ -39,13 +38,14 @@
   let typedName = $state<string>();
   let chosenEncoding = $state('');
 
-  const table = resource((signal) => readTable(rangesOf(item, signal), item.size));
-  const { names, encoding } = $derived(
-    decodeNames(table.value?.map(({ name }) => name) ?? [], chosenEncoding),
-  );
+  // The uploads go on reading the archive after this dialog has closed.
+  const table = resource(() => readTable(inBlocks(item), item.size));
+  const stored = $derived(table.value?.map(({ name }) => name) ?? []);
+  const unclear = $derived(notUnicode(stored).at(0));
   const { plan, refusal } = $derived.by((): { plan?: Plan; refusal?: unknown } => {
+    if (!table.value || (unclear && !chosenEncoding)) return { refusal: worded(table.error) };
     try {
-      return { plan: table.value && planOf(table.value, names), refusal: worded(table.error) };
+      return { plan: planOf(table.value, decodeNames(stored, chosenEncoding)) };
     } catch (error) {
       return { refusal: worded(error) };
     }
@@ -58,13 +58,12 @@
   });
   const name = $derived(typedName ?? suggestion.value ?? '');
   const isEmpty = $derived(plan && !plan.top && !plan.files.length && !plan.emptyFolders.length);
-  const examples = $derived(names.filter((it) => /[^ -~]/.test(it)).slice(0, EXAMPLES_MAX));
 
   async function onsubmit() {
     const folder = name.trim();
     if (!folder || folder.includes('/'))
       throw new Error(t`A name can't be empty or contain a slash`);
-    if (!(await extract(item, plan!, `${parent}/${folder}`))) return false;
+    if (!(await extract(plan!, `${parent}/${folder}`))) return false;
     if (!plan?.files.length) toast(t`${item.name} extracted`);
   }
 </script>
@@ -84,6 +83,7 @@
   {onsubmit}
   {onclose}
 >
+  {#if unclear}<NameEncoding example={unclear} bind:chosen={chosenEncoding} />{/if}
   <Problem error={refusal} />
   {#if isEmpty}<p>{t`This archive has nothing to extract.`}</p>
   {:else if plan}
@@ -92,19 +92,15 @@
       dir="auto"
       required
       bind:value={() => name, (typed) => (typedName = typed)}
-      {@attach (input: HTMLElement) => input.focus()}
+      {@attach (input: HTMLElement) => {
+        if (!unclear) input.focus();
+      }}
     />
     {#if workspaceOf(item.path)?.canEdit}<Fold label={t`Choose another place`}>
         {@render chooser()}
       </Fold>{:else}{@render chooser()}{/if}
     {#if canEdit && listing && parent !== parentOf(item.path)}
       <AccessLine path={parent} workspace={workspaceOf(parent)!} {listing} />
-    {/if}
-    {#if encoding !== 'UTF-8' || chosenEncoding}
-      <ul class="small anywhere" aria-label={t`Names`}>
-        {#each examples as example, index (index)}<li><bdi>{example}</bdi></li>{/each}
-      </ul>
-      <EncodingField used={encoding} offered={NAME_ENCODINGS} bind:chosen={chosenEncoding} />
     {/if}
     {#if plan.renamed || plan.links}<p class="note is-warn">
         {#if plan.renamed}{t`${plural(plan.renamed, 'file gets', 'files get')} another name, because the archive repeats it or it isn’t allowed.`}{/if}
@@ -117,5 +113,5 @@
         {t`Keep this page open, and the archive where it is, until they have arrived.`}
       </Outcome>
     {:else}<p class="note">{t`You can't add files here. Choose another place.`}</p>{/if}
-  {:else if !refusal}<Skeleton />{/if}
+  {:else if !refusal && !unclear}<Skeleton />{/if}
 </Dialog>

@@ -1,5 +1,7 @@
 // Reads an archive in blocks that its members share, so that a small one needs no request.
 
+import { readBytes } from '../../files/content';
+import type { Item } from '../../files/item';
 import type { ReadRange } from './table';
 
 const BLOCK_BYTES = 4 << 20;
@@ -7,8 +9,8 @@ const BLOCK_BYTES = 4 << 20;
 const BLOCKS_KEPT = 6;
 const IDLE_MS = 10_000;
 
-/** The returned function takes ranges of at most one block. It returns less at the end. */
-export function inBlocks(read: ReadRange, archiveBytes: number): ReadRange {
+/** The returned function returns less at the end of the archive. */
+export function inBlocks(archive: Item, signal = new AbortController().signal): ReadRange {
   /** The blocks by their start, the last used one last. */
   const blocks = new Map<number, Promise<ArrayBuffer>>();
   let timer: number | undefined;
@@ -16,7 +18,7 @@ export function inBlocks(read: ReadRange, archiveBytes: number): ReadRange {
   function blockAt(start: number) {
     let block = blocks.get(start);
     if (!block) {
-      block = read(start, BLOCK_BYTES);
+      block = readBytes(archive, BLOCK_BYTES, signal, start);
       block.catch(() => blocks.delete(start));
     }
     blocks.delete(start);
@@ -28,7 +30,7 @@ export function inBlocks(read: ReadRange, archiveBytes: number): ReadRange {
   }
 
   return async (from, length) => {
-    const end = Math.min(from + length, archiveBytes);
+    const end = Math.min(from + length, archive.size);
     const bytes = new Uint8Array(Math.max(0, end - from));
     for (let start = from - (from % BLOCK_BYTES); start < end; start += BLOCK_BYTES) {
       const block = new Uint8Array(await blockAt(start));

@@ -2,29 +2,21 @@
 
 import { post } from '../../core/api';
 import { changed } from '../../files/changes';
-import { readBytes } from '../../files/content';
-import { nameOf, parentOf, type Item } from '../../files/item';
+import { nameOf, parentOf } from '../../files/item';
 import { Destination } from '../destination';
 import { uploads } from '../queue.svelte';
 import type { StreamedFile } from '../transfer';
-import { inBlocks } from './blocks';
 import { MemberReader } from './member-reader';
 import { checkLength, type Plan } from './plan';
-import type { ReadRange } from './table';
 import { worded } from './wording';
 
 const FOLDERS_PER_REQUEST = 250;
-
-export const rangesOf =
-  (archive: Item, signal = new AbortController().signal): ReadRange =>
-  (from, length) =>
-    readBytes(archive, length, signal, from);
 
 /**
  * Returns once the folders are there and the files are queued, or false if the person will not
  * publish them. `target` may exist already.
  */
-export async function extract(archive: Item, { files, emptyFolders }: Plan, target: string) {
+export async function extract({ files, emptyFolders }: Plan, target: string) {
   const folders = [target, ...emptyFolders.map((path) => `${target}/${path}`)];
   try {
     folders.forEach(checkLength);
@@ -41,9 +33,8 @@ export async function extract(archive: Item, { files, emptyFolders }: Plan, targ
     await post('/a/tree/create', { Nodes, Recursive: true });
   }
   changed(target);
-  const read = inBlocks(rangesOf(archive), archive.size);
   for (const { path, member } of files) {
-    const file = new ExtractedFile(nameOf(path), new MemberReader(member, read));
+    const file = new ExtractedFile(nameOf(path), new MemberReader(member));
     uploads.add(file, destination, `${nameOf(target)}/${path}`);
   }
   return true;

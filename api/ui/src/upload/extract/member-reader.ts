@@ -5,15 +5,9 @@
 //   an upload cannot commit a damaged file.
 // - It holds two parts and one inflated piece, whatever the size of the member.
 
-import { crc32 } from '../../files/preview/crc32';
 import { ZipFault } from './fault';
-import { HEADER_BYTES, type Member, type ReadRange } from './table';
+import type { Member } from './table';
 
-export const METHODS = { stored: 0, deflate: 8 };
-
-const HEADER_MARK = 0x04034b50;
-/** A piece inflates all at once, to at most about a thousand times its size. */
-const PIECE_BYTES = 16 << 10;
 /** An upload reads one part ahead, and may have to send the one before it again. */
 const PARTS_KEPT = 2;
 
@@ -22,9 +16,8 @@ type Bytes = Uint8Array<ArrayBuffer>;
 /** One pass through the member. */
 interface Pass {
   pieces: ReadableStreamDefaultReader<Bytes>;
-  /** The number of bytes that have been inflated, and their checksum. */
+  /** The number of bytes that have been inflated. */
   inflated: number;
-  crc: number;
   /** The end of the inflated bytes, which nobody has asked for yet. */
   rest: Bytes;
 }
@@ -34,10 +27,7 @@ export class MemberReader {
   #parts: { from: number; to: number; bytes: Bytes }[] = [];
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(
-    readonly member: Member,
-    readonly readArchive: ReadRange,
-  ) {}
+  constructor(readonly member: Member) {}
 
   /** Returns a part. One that lies before the last two starts the inflation over. */
   read(from: number, to: number, signal?: AbortSignal): Promise<Bytes> {
@@ -61,7 +51,7 @@ export class MemberReader {
     const kept = this.#parts.find((part) => part.from === from && part.to === to);
     if (kept) return kept.bytes;
     if (this.#pass && positionOf(this.#pass) > from) this.#reset();
-    const pass = (this.#pass ??= await this.#begin());
+    const pass = (this.#pass ??= this.#begin());
     const bytes = new Uint8Array(to - from);
     for (let at = positionOf(pass); at < to; at = positionOf(pass)) {
       signal?.throwIfAborted();
@@ -70,55 +60,34 @@ export class MemberReader {
       if (at >= from) bytes.set(piece, at - from);
       pass.rest = pass.rest.subarray(piece.length);
     }
-    if (to === this.member.size) {
-      while (await this.#inflate(pass));
-      if (pass.crc !== this.member.crc) throw damaged();
-    }
+    if (to === this.member.size) while (await this.#inflate(pass));
     this.#parts = [...this.#parts, { from, to, bytes }].slice(-PARTS_KEPT);
     return bytes;
   }
 
   /** Inflates the next piece. Returns false at the end. */
   async #inflate(pass: Pass) {
-    // The inflater throws the same class as a lost connection, which an upload would wait out.
-    const { value } = await pass.pieces.read().catch((error: unknown) => {
-      throw error instanceof ArchiveUnread ? error.cause : damaged();
-    });
+    const { value } = await pass.pieces.read();
     if (!value) return false;
     pass.inflated += value.length;
     if (pass.inflated > this.member.size) throw damaged();
-    pass.crc = crc32(value, pass.crc);
     pass.rest = value;
     return true;
   }
 
-  async #begin(): Promise<Pass> {
-    const { offset, packedSize, method } = this.member;
-    const header = new DataView(await this.readArchive(offset, HEADER_BYTES));
-    if (header.byteLength < HEADER_BYTES || header.getUint32(0, true) !== HEADER_MARK)
-      throw damaged();
-    let at = offset + HEADER_BYTES + header.getUint16(26, true) + header.getUint16(28, true);
-    const end = at + packedSize;
-    const packed = new ReadableStream<Bytes>({
-      pull: async (stream) => {
-        if (at >= end) return stream.close();
-        const from = at;
-        at = Math.min(at + PIECE_BYTES, end);
-        const piece = await this.readArchive(from, at - from).catch((cause: unknown) => {
-          throw new ArchiveUnread('', { cause });
-        });
-        stream.enqueue(new Uint8Array(piece));
-      },
-    });
-    // Some programs mark an empty file as deflated, and store no byte for it.
-    const isPlain = method === METHODS.stored || packedSize === 0;
-    const plain = isPlain ? packed : packed.pipeThrough(new DecompressionStream('deflate-raw'));
-    return { pieces: plain.getReader(), inflated: 0, crc: 0, rest: new Uint8Array() };
+  /** The pieces end only after the library has accepted the whole member. */
+  #begin(): Pass {
+    const { readable, writable } = new TransformStream<Bytes, Bytes>();
+    this.member
+      .inflate(writable)
+      .then(
+        () => writable.close(),
+        (error) => writable.abort(error),
+      )
+      .catch(() => {});
+    return { pieces: readable.getReader(), inflated: 0, rest: new Uint8Array() };
   }
 }
-
-/** Carries the failure of a request through the inflater. */
-class ArchiveUnread extends Error {}
 
 const damaged = () => new ZipFault('damaged-member');
 const positionOf = ({ inflated, rest }: Pass) => inflated - rest.length;

@@ -3,7 +3,6 @@
 // Invariant: every path stays below the target folder, and no two items have the same one.
 
 import { EXTRACTED_BYTES_MAX, ITEMS_MAX, ZipFault } from './fault';
-import { METHODS } from './member-reader';
 import type { Member } from './table';
 
 export interface Plan {
@@ -22,6 +21,8 @@ export interface Plan {
 const NAME_CHARACTERS_MAX = 255;
 const PATH_BYTES_MAX = 4096;
 const PATH_NAMES_MAX = 256;
+/** Stored and Deflate. */
+const METHODS = [0, 8];
 /** A Mac adds these to its archives, and shows none of them. */
 const MAC_FOLDER = '__MACOSX';
 const MAC_FILES = ['.DS_Store', 'Icon\r'];
@@ -105,7 +106,7 @@ function partsOf(name: string) {
 
 function checkReadable({ isEncrypted, method }: Member, name: string) {
   if (isEncrypted) throw new ZipFault('encrypted', name);
-  if (!Object.values(METHODS).includes(method)) throw new ZipFault('unknown-method', name);
+  if (!METHODS.includes(method)) throw new ZipFault('unknown-method', name);
 }
 
 /** Numbers a file whose path is that of a folder or of an earlier file. */
