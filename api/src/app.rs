@@ -36,7 +36,8 @@ use crate::connectors::Connectors;
 use crate::connectors::passwords::PasswordUse;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::{ChunkIo, Clock, NodePort, Random};
+use crate::node_port::NodePort;
+use crate::ports::{ChunkIo, Clock, Random};
 use crate::request::account;
 use crate::request::context::RequestContext;
 use crate::request::upload_buffers::UploadBuffers;
@@ -104,7 +105,7 @@ impl Default for AppOptions {
             proofs_bytes: limits::PROOFS_BYTES,
             bodies_bytes: limits::BODIES_BYTES,
             batches_bytes: limits::BATCHES_BYTES,
-            held_bytes: limits::HELD_BYTES + limits::BODIES_BYTES,
+            held_bytes: crate::ports::limits::HELD_BYTES + limits::BODIES_BYTES,
             metrics_public: false,
             feeds_max: limits::FEEDS_OPEN,
         }

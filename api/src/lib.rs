@@ -26,6 +26,7 @@ pub mod error_code;
 mod exchange;
 pub mod limits;
 pub mod metrics;
+pub mod node_port;
 mod office;
 mod outside_tls;
 pub mod pages;
@@ -47,4 +48,3 @@ mod webhooks;
 mod wopi;
 
 pub use self::office::health::watch_editor;
-pub use self::outside_tls::tls_provider;

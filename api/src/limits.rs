@@ -20,11 +20,6 @@ pub use sign_in::*;
 pub const METADATA_WAIT: Duration = Duration::from_millis(4_000);
 /// The time that each step of a batch adds to that deadline.
 pub const BATCH_STEP_WAIT: Duration = Duration::from_millis(2);
-/// The time for which a transfer that is under way waits for unavailable metadata. Giving up would
-/// waste all that it has transferred.
-pub const TRANSFER_METADATA_WAIT: Duration = Duration::from_secs(30);
-/// The pause before such a transfer repeats a failed read of the metadata.
-pub const TRANSFER_RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The time for which a job waits for a group that it reads. No client is waiting for an answer.
 pub const JOB_READ_WAIT: Duration = Duration::from_secs(600);
 /// The timeout for one command of a job.
@@ -105,8 +100,6 @@ pub const PATH_DEPTH: usize = 256;
 pub const PATH_BYTES: usize = 4_096;
 /// The estimated memory for one name of a path in a request body, with all its copies.
 pub const PARSED_NAME_BYTES: usize = 96;
-/// The memory that all requests and sockets may hold together, beyond `memory.budget_mib`.
-pub const HELD_BYTES: usize = 256 << 20;
 /// The quarters of all that memory which are working memory: proofs, results, responses and the
 /// state of sockets together.
 pub(crate) const WORKING_QUARTERS: usize = 3;
@@ -369,9 +362,6 @@ pub(crate) const CACHED_VALUES: usize = 4_096;
 /// The maximum total size of the thumbnails that a node keeps in memory.
 pub(crate) const THUMBNAILS_KEPT_BYTES: usize = 32 << 20;
 
-/// The period over which the growth of the stored data is measured.
-pub(crate) const GROWTH_DAYS: u64 = 30;
-
 /// The size above which a user's command is tried out before it enters the system group's log.
 pub(crate) const REHEARSED_COMMAND_BYTES: usize = 8 << 10;
 /// The maximum length of each fact about a request (such as its path) that security policies see.
@@ -442,8 +432,6 @@ pub(crate) const SMTP_QUIT_WAIT: Duration = Duration::from_secs(1);
 pub(crate) const MAIL_CLAIM_MARGIN: Duration = Duration::from_secs(30);
 /// The maximum number of times that it tries so. Two renewals outlast the longest delivery.
 pub(crate) const MAIL_CLAIM_RENEWALS: u32 = 4;
-/// The length at which the error of an outside server is cut.
-pub(crate) const OUTSIDE_ERROR_BYTES: usize = 1_000;
 /// The number of attempts after which a mail is given up. They take about two days.
 pub const MAIL_ATTEMPTS: u32 = 50;
 /// The length at which the answer with an access token for SMTP is cut.
@@ -548,14 +536,8 @@ pub const ERRAND_INTERVAL: Duration = Duration::from_secs(60);
 /// to that day any more.
 pub(crate) const AUDIT_ARCHIVE_DELAY_MICROS: u64 = 600 * 1_000_000;
 
-/// The length at which the text of a protocol's last error is cut.
-pub(crate) const PROTOCOL_ERROR_CHARACTERS: usize = 400;
-
 /// The number of chunk records that are read for the size of one placement group, and again for
 /// its queue.
 pub(crate) const PLACEMENT_RECORDS_READ: u64 = 20_000;
 /// The number of such records per query.
 pub(crate) const PLACEMENT_RECORDS_PER_PAGE: u32 = 1_000;
-
-/// The time between attempts to commit an upload while its account must pause.
-pub(crate) const PAUSED_COMMIT_INTERVAL: Duration = Duration::from_secs(1);

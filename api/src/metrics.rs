@@ -13,6 +13,9 @@ use metrics::{
 };
 use skep_placement::ids::GroupId;
 
+use crate::ports::outside::OUTSIDE_FAILURES;
+use crate::ports::protocols::Interface;
+
 const REQUESTS: &str = "skep_api_requests_total";
 const REQUEST_SECONDS: &str = "skep_api_request_seconds";
 const BYTES_IN: &str = "skep_api_received_bytes_total";
@@ -26,7 +29,6 @@ const FEED_QUERIES: &str = "skep_api_feed_queries_total";
 const FEED_PAGES_SHARED: &str = "skep_api_feed_pages_shared_total";
 const REFUSALS: &str = "skep_api_refusals_total";
 const AUDITED_READS: &str = "skep_api_audited_reads_total";
-const OUTSIDE_FAILURES: &str = "skep_outside_failures_total";
 
 const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
@@ -56,52 +58,6 @@ pub fn describe() {
         "Requests refused by the gateway, by whether they reached the audit log."
     );
     describe_counter!(AUDITED_READS, "Reads to be audited, by whether they reached the audit log.");
-}
-
-/// The client interface that a request arrived on, used as the `interface` label.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Interface {
-    /// The REST API under `/a`.
-    Rest,
-    /// WebDAV under `/dav`.
-    Dav,
-    /// The web UI, links, the office editor, and all paths that no other interface has.
-    Web,
-    /// The event WebSocket under `/ws`.
-    Socket,
-    /// Health checks, metrics and the OpenAPI document.
-    Other,
-    /// S3, which is recognised by its signature.
-    S3,
-}
-
-impl Interface {
-    /// The number of variants, counted up to the last one.
-    const COUNT: usize = Self::S3 as usize + 1;
-
-    /// Returns the interface that serves a URL path.
-    #[must_use]
-    pub fn of_path(path: &str) -> Self {
-        match path.as_bytes().split(|byte| *byte == b'/').nth(1) {
-            Some(b"a" | b"n") => Self::Rest,
-            Some(b"dav" | b"remote.php") => Self::Dav,
-            Some(b"io") => Self::S3,
-            Some(b"ws") => Self::Socket,
-            Some(b"healthz" | b"readyz" | b"minio" | b"metrics" | b"openapi.json") => Self::Other,
-            _ => Self::Web,
-        }
-    }
-
-    fn label(self) -> &'static str {
-        match self {
-            Self::Rest => "rest",
-            Self::Dav => "dav",
-            Self::S3 => "s3",
-            Self::Web => "web",
-            Self::Socket => "ws",
-            Self::Other => "other",
-        }
-    }
 }
 
 /// Counts a request under the class of `status`.
@@ -134,11 +90,6 @@ pub(crate) fn feed_queried() {
 
 pub(crate) fn feed_page_shared() {
     counter!(FEED_PAGES_SHARED).increment(1);
-}
-
-/// Counts a failed attempt to use an outside server.
-pub(crate) fn outside_failure(server: &'static str) {
-    counter!(OUTSIDE_FAILURES, "server" => server).increment(1);
 }
 
 /// Counts uploaded content bytes.
@@ -209,25 +160,4 @@ pub(crate) fn queued_audit_lines(group: GroupId, audited: bool, count: usize) {
     let name = if group == GroupId::SYSTEM { REFUSALS } else { AUDITED_READS };
     let count = u64::try_from(count).unwrap_or(u64::MAX);
     counter!(name, "audit" => if audited { "written" } else { "dropped" }).increment(count);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Interface;
-
-    #[test]
-    fn paths_map_to_interfaces() {
-        for (path, interface) in [
-            ("/a/tree/stats", Interface::Rest),
-            ("/dav/x", Interface::Dav),
-            ("/", Interface::Web),
-            ("/web/browse/x", Interface::Web),
-            ("/ws/event", Interface::Socket),
-            ("/public/x", Interface::Web),
-            ("/readyz", Interface::Other),
-            ("/metrics", Interface::Other),
-        ] {
-            assert_eq!(Interface::of_path(path), interface, "{path}");
-        }
-    }
 }

@@ -1,20 +1,12 @@
-//! The cryptography of all TLS, and the authorities that Skep trusts at other servers.
+//! The authorities that Skep trusts at other servers.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
-use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
 
-/// Returns the cryptography provider for all TLS connections.
-#[expect(deprecated, reason = "ring is deprecated only for lacking post-quantum algorithms")]
-pub fn tls_provider() -> Arc<CryptoProvider> {
-    let mut provider = rustls::crypto::ring::default_provider();
-    // `rustls` offers P-384 first, which then takes most of a handshake's time.
-    provider.kx_groups.sort_by_key(|group| group.name() != rustls::NamedGroup::X25519);
-    Arc::new(provider)
-}
+use crate::ports::tls::tls_provider;
 
 /// Returns the usable authorities of the operating system. They are read once.
 pub(crate) fn system_roots() -> &'static [CertificateDer<'static>] {

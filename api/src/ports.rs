@@ -12,6 +12,7 @@ mod backup;
 mod cluster;
 pub mod drain_estimate;
 pub mod growth;
+pub mod limits;
 mod node_details;
 pub mod outside;
 pub mod peer_requests;
@@ -20,7 +21,9 @@ pub mod protocols;
 pub(crate) mod scanning;
 mod scrub;
 mod status;
+pub mod tls;
 pub mod tolerance;
+pub mod transfer_retry;
 mod warning;
 mod warning_kind;
 mod workers;
@@ -32,30 +35,25 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
-use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Actor, Command, ContentAnswer, NewContent, TreeCommand, command, content_command, new_content,
     tree_command,
 };
-use skep_placement::ids::{DatasourceId, NodeId};
+use skep_placement::ids::{DatasourceId, RecordId};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
 pub use skep_raft::options::Clock;
 use tokio::time::Instant;
 
-use crate::converter::ConverterTask;
 use crate::error_code::Failure;
-use crate::ports::peer_requests::{LiveNodes, PeerRequest};
-use crate::ports::protocols::ProtocolMeters;
-use crate::request::read_ids::CommandInFlight;
 pub use backup::{BackupScheduleStatus, BackupStatus, RunningBackupStatus};
 pub use cluster::{ActionMode, ClusterAction, NewDatasource, NodeReplacement, PreparedAction};
 pub use node_details::{NodeSetup, ProtocolStatus, TransferStatus};
 pub use proposal::Proposal;
 pub use scrub::ScrubStatus;
 pub use status::{
-    ClusterStatus, DatasourceStatus, DeviceStatus, DiskUsage, GroupStatus, JobStatus, NodeStatus,
-    PoolStatus, QuotaStatus, Readiness, RoomStatus, StoredClass,
+    BucketFindings, ClusterStatus, DatasourceStatus, DeviceStatus, DiskUsage, GroupStatus,
+    JobStatus, NodeStatus, PoolStatus, QuotaStatus, Readiness, RoomStatus, StoredClass,
 };
 pub use warning::{Warning, WarningCause};
 pub use warning_kind::{WarningKind, WarningSeverity};
@@ -139,8 +137,9 @@ pub struct Written {
     pub content: Box<dyn UnnamedContent>,
 }
 
-impl Written {
-    /// Inserts the content into `command`, which must be a `PutFile` without content, and proposes
+/// The stored bytes behind a [`Written`]. Dropping the value deletes them.
+pub trait UnnamedContent: Send + Sync + fmt::Debug {
+    /// Inserts the content into the command, which must be a `PutFile` without content, and proposes
     /// it to the datasource's group. The outcome determines whether the bytes are kept, so the
     /// caller has nothing to clean up. To retry after an error, write the content again.
     ///
@@ -149,19 +148,6 @@ impl Written {
     ///
     /// # Cancel safety
     /// The command continues if the future is dropped.
-    pub async fn commit(
-        self,
-        command: impl Into<Proposal>,
-        deadline: Instant,
-    ) -> Result<Proposed, ProposeError> {
-        let _in_flight = CommandInFlight::begin();
-        self.content.commit(command.into(), deadline).await
-    }
-}
-
-/// The stored bytes behind a [`Written`]. Dropping the value deletes them.
-pub trait UnnamedContent: Send + Sync + fmt::Debug {
-    /// See [`Written::commit`].
     fn commit(
         self: Box<Self>,
         proposal: Proposal,
@@ -288,84 +274,11 @@ pub trait ChunkIo: Send + Sync {
     fn read(&self, request: ReadRequest) -> ByteStream;
 }
 
-/// Reports the state of the node and the cluster.
-pub trait NodePort: Send + Sync {
-    /// Reports whether this node should receive requests.
-    fn ready(&self) -> Readiness;
-
-    /// Renders all metrics in the Prometheus text format, with help texts.
-    fn metrics_text(&self) -> String;
-
-    /// Returns the key for all that is written to this node's disks, if the cluster is encrypted.
-    fn disk_key(&self) -> Option<skep_cipher::DiskKey>;
-
-    /// Returns the key that seals secrets in the metadata. All nodes have the same one.
-    fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]>;
-
-    /// Converts a file in a process of its own, with limited memory and time. The result is empty
-    /// if the file is malformed or exceeds a limit.
-    ///
-    /// # Errors
-    /// Fails for temporary reasons: the source cannot be read, the process was killed, or the
-    /// machine is overloaded or too small.
-    ///
-    /// # Cancel safety
-    /// Dropping the future ends the process.
-    fn convert(
-        &self,
-        task: ConverterTask,
-        source: ByteStream,
-    ) -> BoxFuture<'_, Result<Bytes, Failure>>;
-
-    /// Returns the number of conversions that fit into the node's memory. Further ones wait.
-    fn converters_max(&self) -> usize;
-
-    /// Returns the nodes that are responding.
-    fn live_nodes(&self) -> LiveNodes;
-
-    /// Returns another node's answer, or `None` if it failed. The caller must set a timeout.
-    fn ask_peer(&self, node: NodeId, request: PeerRequest) -> BoxFuture<'_, Option<Bytes>>;
-
-    /// Returns the cluster status as this node sees it. Takes bounded time: components that do not
-    /// respond are reported as silent.
-    fn status<'a>(&'a self) -> BoxFuture<'a, ClusterStatus>;
-
-    /// Like [`NodePort::status`], but may reuse a status that is up to a second old.
-    fn recent_status(&self) -> BoxFuture<'_, ClusterStatus>;
-
-    /// Groups the warnings of a status by their causes, worst first.
-    fn causes(&self, status: &ClusterStatus) -> Vec<WarningCause>;
-
-    /// Returns the meters in which the API counts its requests for the status.
-    fn protocols(&self) -> &ProtocolMeters;
-
-    /// Returns the record in which the API notes failing outside servers for the status.
-    fn outages(&self) -> outside::OutsideOutages;
-
-    /// Returns the names of the node's running background tasks.
-    fn tasks(&self) -> Vec<String>;
-
-    /// Checks an action and returns the command that carries it out.
-    ///
-    /// # Errors
-    /// Fails for invalid settings, unknown nodes and devices, and changes that endanger data.
-    fn prepare<'a>(
-        &'a self,
-        view: &'a SystemView,
-        action: ClusterAction,
-        mode: ActionMode,
-    ) -> BoxFuture<'a, Result<PreparedAction, Failure>>;
-
-    /// Checks the replacement of a node, and returns the command that begins it.
-    ///
-    /// # Errors
-    /// As [`Self::prepare`]. It also fails if the node still answers.
-    fn prepare_replacement<'a>(
-        &'a self,
-        view: &'a SystemView,
-        replacement: NodeReplacement,
-        mode: ActionMode,
-    ) -> BoxFuture<'a, Result<PreparedAction, Failure>>;
+/// Returns the name of a user's home folder in a workspace with per-user folders. The name is the
+/// user's id, because a login can be reassigned.
+#[must_use]
+pub fn home_name(user: RecordId) -> String {
+    user.to_string()
 }
 
 /// A cryptographically secure random source.
@@ -377,12 +290,6 @@ pub trait Random: Send + Sync {
 impl fmt::Debug for dyn ChunkIo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("ChunkIo")
-    }
-}
-
-impl fmt::Debug for dyn NodePort {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("NodePort")
     }
 }
 

@@ -14,6 +14,5 @@ pub(crate) mod headers;
 pub(crate) mod quirks;
 pub(crate) mod read_ids;
 pub(crate) mod sync_request;
-pub mod transfer_retry;
 pub(crate) mod upload_buffers;
 pub(crate) mod xml_piece;

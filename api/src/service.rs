@@ -23,8 +23,9 @@ use self::files::batch_memory::BatchMemory;
 use self::files::page_hints;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
+use crate::node_port::NodePort;
 use crate::ports::scanning::RunningScans;
-use crate::ports::{ChunkIo, Clock, NodePort, Random};
+use crate::ports::{ChunkIo, Clock, Random};
 use crate::request::context::RequestContext;
 use crate::request::read_ids::RequestMetadata;
 use crate::service::collected_size::CollectedSize;
@@ -60,7 +61,7 @@ pub(crate) mod sync_folder;
 mod system_turns;
 pub mod workspaces;
 
-pub use self::objects::findings::{BucketFindings, bucket_findings};
+pub use self::objects::findings::bucket_findings;
 pub use self::sign_in::key_pairs::KeyPairOwner;
 pub use self::sign_in::key_setup::{KeySetup, set_up_key};
 

@@ -16,11 +16,11 @@ use utoipa::ToSchema;
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::ports::home_name;
 use crate::service::Service;
 use crate::service::desktops::hashed_ids::HashedIds;
 use crate::service::jobs::HomeMove;
 use crate::service::lookup::datasource_named;
-use crate::service::paths::place::home_name;
 use crate::service::people::identity::record_id;
 
 /// The most moves that one plan lists.

@@ -26,13 +26,15 @@ use std::sync::{Arc, OnceLock};
 use skep_api::app::App;
 use skep_api::auth::rights::{Administer, Authorized, Cluster};
 use skep_api::error_code::{ErrorCode, Failure};
-use skep_api::ports::NodePort;
+use skep_api::node_port::NodePort;
 use skep_api::request::context::RequestContext;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::NodeId;
 use skep_raft::handle::Metadata;
 use tonic::{Request, Response, Status};
 
+use crate::admin_wire as wire;
+use crate::admin_wire::admin_server::Admin;
 use crate::chunk_io::Chunks;
 use crate::chunk_rpc::ShardTransport;
 use crate::clock::System;
@@ -41,21 +43,6 @@ use crate::cluster_map::ClusterMaps;
 use crate::rpc_server::PeerIdentity;
 use crate::status::{DetailsSource, StatusSource};
 use crate::upgrade::Upgrade;
-use wire::admin_server::Admin;
-
-/// Messages generated from `node/proto/skep/admin`.
-pub mod wire {
-    #![expect(
-        missing_docs,
-        unused_qualifications,
-        clippy::allow_attributes,
-        clippy::allow_attributes_without_reason,
-        clippy::missing_errors_doc,
-        clippy::too_many_lines,
-        reason = "generated; documented in the proto file"
-    )]
-    tonic::include_proto!("skep.admin.v1");
-}
 
 /// The calls with a view that an old cluster may need in order to rise. The API decides which REST
 /// calls are among them.

@@ -32,7 +32,7 @@ use crate::folder_format::refusal;
 use crate::identity::IdentityError;
 use crate::join::service::AuthorityError;
 use crate::master_key::MasterKeyError;
-use crate::node::NodeStartError;
+use crate::node_errors::NodeStartError;
 use crate::tls::TlsError;
 
 /// A failure to write or restore a backup.

@@ -133,7 +133,7 @@ pub struct Times {
 impl Times {
     /// Returns the default timeouts, shortened where needed so that a slow upload records its
     /// chunks in the metadata before the orphan sweep may take them for orphans.
-    pub fn for_collection(collection: &crate::config::CollectionConfig) -> Self {
+    pub fn for_collection(collection: &CollectionConfig) -> Self {
         let (usual, orphan_after) = (Self::default(), collection.orphan_after);
         Self {
             chunk_fill_max: usual.chunk_fill_max.min(orphan_after / 12),
@@ -302,4 +302,13 @@ impl ChunkIo for Chunks {
     fn read(&self, request: ReadRequest) -> ByteStream {
         content_reader::read(Arc::clone(&self.shared), request)
     }
+}
+
+/// The timing of garbage collection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CollectionConfig {
+    /// How long unreferenced contents are kept, so that reads in progress can finish.
+    pub grace: Duration,
+    /// How long instances that no record refers to are kept.
+    pub orphan_after: Duration,
 }

@@ -45,9 +45,14 @@ pub struct ClusterClock(pub Metadata);
 
 impl Clock for ClusterClock {
     fn now_micros(&self) -> u64 {
-        // The cluster time is unknown only after a start, until the first peer has answered.
-        self.0.cluster_time().unwrap_or_else(|| System.now_micros())
+        cluster_now(&self.0)
     }
+}
+
+/// Returns the cluster's time in microseconds.
+pub fn cluster_now(metadata: &Metadata) -> u64 {
+    // The cluster time is unknown only after a start, until the first peer has answered.
+    metadata.cluster_time().unwrap_or_else(|| System.now_micros())
 }
 
 impl skep_api::ports::Random for System {

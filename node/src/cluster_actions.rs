@@ -10,6 +10,7 @@ mod devices;
 mod forecast;
 mod groups;
 mod nodes;
+pub mod retiring;
 mod room;
 mod scheme_changes;
 mod settings;

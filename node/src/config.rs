@@ -8,6 +8,7 @@
 
 mod example;
 mod keys;
+pub mod logging;
 mod machine_memory;
 mod memory_plan;
 mod read;
@@ -26,7 +27,8 @@ pub use example::example;
 pub(crate) use memory_plan::MemoryPlan;
 pub use source::{Fault, Faults, Overrides};
 
-use crate::telemetry::LoggingOptions;
+use self::logging::LoggingOptions;
+use crate::chunk_io::CollectionConfig;
 
 /// The complete, validated configuration of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -158,15 +160,6 @@ pub struct MemoryConfig {
     pub index_cache_bytes: u64,
 }
 
-/// The timing of garbage collection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CollectionConfig {
-    /// How long unreferenced contents are kept, so that reads in progress can finish.
-    pub grace: Duration,
-    /// How long instances that no record refers to are kept.
-    pub orphan_after: Duration,
-}
-
 impl MemoryConfig {
     /// Returns the part of the budget for request bodies other than file data.
     pub fn requests_bytes(&self) -> usize {
@@ -177,7 +170,7 @@ impl MemoryConfig {
     /// request bodies and the pieces of archives count towards both.
     pub fn held_bytes(&self) -> usize {
         let budget = usize::try_from(self.budget_bytes).unwrap_or(usize::MAX);
-        budget.saturating_add(skep_api::limits::HELD_BYTES)
+        budget.saturating_add(skep_api::ports::limits::HELD_BYTES)
     }
 
     /// Returns the memory for large batches.

@@ -36,7 +36,7 @@ const WAIT_MAX: Duration = Duration::from_secs(120);
 /// The maximum size of a result.
 pub(crate) const RESULT_BYTES_MAX: usize = 8 << 20;
 
-/// Implements [`skep_api::ports::NodePort::convert`].
+/// Implements [`skep_api::node_port::NodePort::convert`].
 pub(crate) async fn convert(task: ConverterTask, source: ByteStream) -> Result<Bytes, Failure> {
     let _turn = CHILDREN.acquire().await.expect("the semaphore is never closed");
     let child = spawn(&task).map_err(unavailable)?;

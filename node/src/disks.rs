@@ -15,6 +15,7 @@ pub(crate) mod file_system;
 pub(crate) mod folder;
 mod mount_table;
 mod new_volume;
+pub mod open_files;
 pub(crate) mod openings;
 mod origin;
 pub(crate) mod report;
@@ -32,7 +33,7 @@ use skep_raft::options::{FREE_SPACE_FLOOR_BYTES_MAX, FREE_SPACE_FLOOR_PERCENT};
 use skep_raft::workers::WorkerName;
 use tokio::sync::mpsc;
 
-use crate::admin_rpc::wire::{OfferFolderReply, OfferFolderRequest};
+use crate::admin_wire::{OfferFolderReply, OfferFolderRequest};
 use crate::config::{Config, DeviceConfig};
 use crate::device_folders::{
     DeviceFolder, DeviceFolders, DeviceFoldersError, expected_weight, weigh,
@@ -42,7 +43,7 @@ use crate::device_store::{
     original_identity,
 };
 use crate::identity::StoredIdentity;
-use crate::node::NodeStartError;
+use crate::node_errors::NodeStartError;
 use folder::FolderRefusal;
 use origin::Origin;
 use report::FolderReport;
@@ -129,7 +130,7 @@ impl Disks {
         options.events = Some(self.events.clone());
         options.compaction = self.metadata.worker(WorkerName::Compaction);
         options.reserve_bytes = self.config.limits.device_reserve_bytes;
-        let share = crate::node::open_files::segments_per_device(self.folders().len());
+        let share = open_files::segments_per_device(self.folders().len());
         options.open_files_max = options.open_files_max.min(share);
         // Below its floor of free space, the metadata accepts only commands that free space. A
         // device beside it leaves twice that, so that file data cannot block new folders and users.

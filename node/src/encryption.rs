@@ -15,7 +15,7 @@ use crate::device_store::{OpenError, check_key};
 use crate::disks::file_system::is_shared;
 use crate::identity::{IdentityError, read_key_fingerprint};
 use crate::master_key::{MasterKey, MasterKeyError};
-use crate::node::NodeStartError;
+use crate::node_errors::NodeStartError;
 use crate::tls::authority::hex;
 
 /// The level that a release must support to open encrypted folders.

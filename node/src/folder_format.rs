@@ -1,4 +1,4 @@
-//! The format version of data folders and device folders. [`crate::first_format`] converts
+//! The format version of data folders and device folders. The binary converts
 //! format 1. Formats 2 and 3 were never released.
 
 use std::path::Path;

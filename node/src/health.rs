@@ -22,11 +22,11 @@ use skep_raft::metrics as raft_names;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 use time::OffsetDateTime;
 
-use crate::backup::offsite::status::is_scheduled;
 use crate::chunk_io::metrics::{DAMAGED_SHARDS, SCRUBBED_SHARDS, WRONG_CHUNKS};
 use crate::device_store::metrics::RECORDS_CORRUPT;
 use crate::measurements::DeviceSizes;
 use crate::status::StatusSource;
+use crate::status::backup::is_scheduled;
 use crate::telemetry::{Metrics, number};
 use crate::tls::api::ServedCertificate;
 use groups::LocalGroups;

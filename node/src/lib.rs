@@ -15,6 +15,7 @@
 //!   report on the cluster, and [`dev`] runs a whole cluster on one machine.
 
 pub mod admin_rpc;
+pub mod admin_wire;
 mod backup;
 mod bottlenecks;
 pub mod chunk_io;
@@ -33,6 +34,7 @@ mod disks;
 pub mod durable_file;
 pub mod encryption;
 pub mod failpoints;
+mod file_system_type;
 mod first_format;
 mod folder_format;
 pub mod form;
@@ -43,6 +45,7 @@ pub mod known_nodes;
 pub mod master_key;
 mod measurements;
 pub mod node;
+pub mod node_errors;
 pub mod password;
 pub mod peers;
 mod readyz;

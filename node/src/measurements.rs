@@ -139,6 +139,18 @@ impl Measurements {
     }
 }
 
+/// The room below which a device is nearly full.
+const ROOM_PERCENT_MIN: u64 = 5;
+/// The threshold for small disks, up to a quarter of their size.
+const ROOM_BYTES_MIN: u64 = 256 << 20;
+
+/// Returns true if a device has little or no room left.
+pub(crate) fn is_nearly_full(usage: &DeviceUsage) -> bool {
+    let total_bytes = usage.total_bytes;
+    let least = ROOM_BYTES_MIN.clamp(total_bytes / 100 * ROOM_PERCENT_MIN, total_bytes / 4);
+    usage.room_bytes.is_some_and(|room| room < least)
+}
+
 #[cfg(test)]
 mod tests {
     use skep_placement::profile::Profile;

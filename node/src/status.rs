@@ -2,6 +2,8 @@
 //!
 //! Collection takes bounded time: a node or group that does not respond is shown as silent.
 
+pub mod backup;
+pub mod backup_writer;
 pub(crate) mod causes;
 mod connectors;
 mod deleted;
@@ -29,10 +31,11 @@ mod zones;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use skep_api::ports::growth::StorageGrowth;
-use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus, Warning, WarningKind};
-use skep_api::service::bucket_findings;
+use skep_api::ports::{
+    BucketFindings, ClusterStatus, GroupStatus, NodeStatus, Warning, WarningKind,
+};
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
@@ -91,6 +94,9 @@ pub struct StatusSource {
     pub deleted: DeletedScans,
     /// True if the cluster encrypts what it stores.
     pub is_encrypted: bool,
+    /// Examines the buckets within a time. Only the API knows their rules.
+    pub bucket_findings:
+        for<'a> fn(&'a Metadata, &'a SystemView, Duration) -> BoxFuture<'a, BucketFindings>,
 }
 
 /// The counters of a datasource's group.
@@ -168,7 +174,7 @@ impl StatusSource {
             self.quotas(&system),
             self.node_reports(&map),
             overlaps::warnings(&self.metadata, &system),
-            bucket_findings(&self.metadata, &system, RESPONSE_TIMEOUT),
+            (self.bucket_findings)(&self.metadata, &system, RESPONSE_TIMEOUT),
             self.metadata.system(Instant::now() + RESPONSE_TIMEOUT)
         );
         let is_fresh = current_system.as_ref().is_ok_and(|it| has_same_parts(it, &system));
@@ -200,7 +206,7 @@ impl StatusSource {
         self.deleted.add_to(&mut status, &self.metadata).await;
         status.disk = rows::disk_usage(&status.devices, status.awaiting_collection_bytes);
         self.add_layout(&mut status, &map, &counted);
-        crate::backup::offsite::status::add_to(&mut status, &self.metadata);
+        backup::add_to(&mut status, &self.metadata);
         status.growth = *self.growth.borrow();
         status.removed_nodes = rows::removed_nodes(&system);
         reports.into_iter().for_each(|report| report.add_to(&mut status));

@@ -10,13 +10,13 @@ use skep_raft::handle::Metadata;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::chunk_io::CollectionConfig;
 use crate::chunk_io::{Chunks, ChunksOptions, Damage, Times};
 use crate::chunk_rpc::ShardTransport;
 use crate::chunk_rpc::client::{ShardClient, ShardDialer};
 use crate::chunk_rpc::server::LocalDevices;
 use crate::clock::System;
 use crate::cluster_map::{ClusterMap, ClusterMaps, MapError};
-use crate::config::CollectionConfig;
 use crate::device_health::DeviceHealth;
 use crate::device_store::{DeviceEvent, DeviceStore};
 use crate::tasks::Tasks;

@@ -21,6 +21,7 @@ mod in_request;
 mod log_lines;
 pub(crate) mod log_queue;
 
+use crate::config::logging::{InvalidFilter, LogFormat, LoggingOptions};
 use in_request::InRequest;
 use log_lines::LogLines;
 
@@ -49,48 +50,6 @@ const BYTES_BUCKETS: [f64; 7] =
 const SIZE_BUCKETS: [f64; 6] = [1.0, 2.0, 8.0, 32.0, 128.0, 512.0];
 /// The interval for draining histograms, which would otherwise grow between scrapes.
 pub const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
-
-/// The format of log lines.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum LogFormat {
-    /// Human-readable text.
-    #[default]
-    Text,
-    /// One JSON object per line.
-    Json,
-}
-
-/// The logging options.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LoggingOptions {
-    /// Text or JSON.
-    pub format: LogFormat,
-    /// A level, or directives such as `info,skep_raft=debug`.
-    pub filter: String,
-}
-
-/// A log filter that cannot be parsed.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "`{filter}` is not a valid log filter ({why}); use a level (error, warn, info, debug, trace) \
-     or directives like info,skep_raft=debug"
-)]
-pub struct InvalidFilter {
-    /// The rejected filter.
-    pub filter: String,
-    /// The parse error.
-    pub why: String,
-}
-
-/// Checks a filter without using it.
-///
-/// # Errors
-/// [`InvalidFilter`] with the reason.
-pub fn check_filter(filter: &str) -> Result<(), InvalidFilter> {
-    EnvFilter::try_new(filter)
-        .map(|_filter| ())
-        .map_err(|error| InvalidFilter { filter: filter.to_owned(), why: error.to_string() })
-}
 
 /// Starts logging to standard error. Later calls have no effect.
 ///
@@ -220,7 +179,7 @@ fn describe() {
 pub fn describe_all() {
     skep_raft::metrics::describe();
     skep_api::metrics::describe();
-    crate::backup::offsite::status::describe();
+    crate::status::backup::describe();
     crate::chunk_io::metrics::describe();
     crate::device_store::metrics::describe();
     crate::health::names::describe();
@@ -260,6 +219,7 @@ pub(crate) fn number(value: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::logging::check_filter;
 
     #[test]
     fn metrics_come_with_help_texts() {
@@ -286,6 +246,7 @@ mod tests {
             include_str!("../../raft/admission/src/metrics.rs"),
             include_str!("../../raft/src/log/metrics.rs"),
             include_str!("../../api/src/metrics.rs"),
+            include_str!("../../api/src/ports/outside.rs"),
             include_str!("chunk_io/metrics.rs"),
             include_str!("device_store/metrics.rs"),
         ];

@@ -25,7 +25,7 @@ pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use skep_api::tls_provider as provider;
+pub(crate) use skep_api::ports::tls::tls_provider as provider;
 
 pub use authority::Authority;
 pub use credentials::NodeCredentials;

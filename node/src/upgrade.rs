@@ -26,8 +26,8 @@ use skep_raft::handle::Metadata;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::admin_rpc::wire::FolderLevelRequest;
-use crate::admin_rpc::wire::admin_client::AdminClient;
+use crate::admin_wire::FolderLevelRequest;
+use crate::admin_wire::admin_client::AdminClient;
 use crate::cluster_actions::DEADLINE;
 use crate::identity::{DataFolder, IdentityError};
 use crate::join::client::root_cause;

@@ -9,7 +9,6 @@ pub mod exposure;
 pub(crate) mod index_check;
 pub(crate) mod loss;
 pub mod placement;
-pub(crate) mod removal;
 pub mod repair;
 pub mod scan;
 pub(crate) mod scrub;

@@ -9,7 +9,8 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
 use super::error::ConnectorError;
-use crate::outside_tls::{system_roots, tls_provider};
+use crate::outside_tls::system_roots;
+use crate::ports::tls::tls_provider;
 
 /// Trusts the system's authorities and the given certificates.
 pub(super) fn client_config(pem: &str) -> Result<ClientConfig, ConnectorError> {

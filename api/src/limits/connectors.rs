@@ -34,8 +34,6 @@ pub(crate) const DIRECTORY_ARRIVING_BYTES: usize = 64 << 20;
 pub(crate) const DIRECTORY_KEPT_BYTES: usize = 1 << 30;
 /// The maximum time for all requests of one sign-in to a directory or a provider.
 pub(crate) const CONNECTOR_SIGN_IN_WAIT: Duration = Duration::from_secs(60);
-/// The time for which the status shows that such a server has failed during a sign-in.
-pub(crate) const SIGN_IN_OUTAGE_SHOWN: Duration = Duration::from_secs(900);
 /// The number of people that the test of a directory shows.
 pub const DIRECTORY_SAMPLE: usize = 5;
 /// The time for which HTTP Basic accepts a password after a directory has checked it.

@@ -16,7 +16,10 @@ use skep_metadata::wire::meta::v1::ConnectorRecord;
 use tokio::time::{Instant, timeout};
 
 use super::Warning;
-use crate::{limits, metrics};
+use crate::ports::limits;
+
+/// The counter of failed attempts to use an outside server.
+pub const OUTSIDE_FAILURES: &str = "skep_outside_failures_total";
 
 /// The reason why an exchange has no result.
 #[derive(Debug, thiserror::Error)]
@@ -70,7 +73,7 @@ pub enum OutsideServer {
 impl OutsideServer {
     /// Counts a failed attempt in the metrics.
     pub fn count_failure(self) {
-        metrics::outside_failure(match self {
+        let server = match self {
             Self::Mail => "mail",
             Self::Directory => "directory",
             Self::Provider => "provider",
@@ -78,7 +81,8 @@ impl OutsideServer {
             Self::Editor => "editor",
             Self::Scanner => "scanner",
             Self::Webhook => "webhook",
-        });
+        };
+        metrics::counter!(OUTSIDE_FAILURES, "server" => server).increment(1);
     }
 }
 

@@ -9,7 +9,7 @@ use skep_metadata::wire::meta::v1::{Command, NewContent, RejectionCode};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
 
-use crate::limits;
+use crate::ports::limits;
 
 /// A callback that reauthorizes a command. It yields `None` if the command must not be repeated.
 type Renewal = dyn Fn(Command) -> BoxFuture<'static, Option<Command>> + Send + Sync;

@@ -8,9 +8,55 @@ use std::time::Instant;
 
 use skep_raft::workers::RateMeter;
 
-use crate::limits;
-use crate::metrics::Interface;
 use crate::ports::ProtocolStatus;
+use crate::ports::limits;
+
+/// The client interface that a request arrived on, used as the `interface` label.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Interface {
+    /// The REST API under `/a`.
+    Rest,
+    /// WebDAV under `/dav`.
+    Dav,
+    /// The web UI, links, the office editor, and all paths that no other interface has.
+    Web,
+    /// The event WebSocket under `/ws`.
+    Socket,
+    /// Health checks, metrics and the OpenAPI document.
+    Other,
+    /// S3, which is recognised by its signature.
+    S3,
+}
+
+impl Interface {
+    /// The number of variants, counted up to the last one.
+    pub const COUNT: usize = Self::S3 as usize + 1;
+
+    /// Returns the interface that serves a URL path.
+    #[must_use]
+    pub fn of_path(path: &str) -> Self {
+        match path.as_bytes().split(|byte| *byte == b'/').nth(1) {
+            Some(b"a" | b"n") => Self::Rest,
+            Some(b"dav" | b"remote.php") => Self::Dav,
+            Some(b"io") => Self::S3,
+            Some(b"ws") => Self::Socket,
+            Some(b"healthz" | b"readyz" | b"minio" | b"metrics" | b"openapi.json") => Self::Other,
+            _ => Self::Web,
+        }
+    }
+
+    /// Returns the value of the label in metrics.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Rest => "rest",
+            Self::Dav => "dav",
+            Self::S3 => "s3",
+            Self::Web => "web",
+            Self::Socket => "ws",
+            Self::Other => "other",
+        }
+    }
+}
 
 /// The protocols that the status shows, with their names.
 const PROTOCOLS: [(Interface, &str); 4] = [
@@ -111,5 +157,26 @@ pub(crate) struct OpenExchange(ProtocolMeter);
 impl Drop for OpenExchange {
     fn drop(&mut self) {
         self.0.facts().open -= 1;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Interface;
+
+    #[test]
+    fn paths_map_to_interfaces() {
+        for (path, interface) in [
+            ("/a/tree/stats", Interface::Rest),
+            ("/dav/x", Interface::Dav),
+            ("/", Interface::Web),
+            ("/web/browse/x", Interface::Web),
+            ("/ws/event", Interface::Socket),
+            ("/public/x", Interface::Web),
+            ("/readyz", Interface::Other),
+            ("/metrics", Interface::Other),
+        ] {
+            assert_eq!(Interface::of_path(path), interface, "{path}");
+        }
     }
 }

@@ -368,3 +368,20 @@ pub struct JobStatus {
     /// The job's current activity, or the reason why it failed.
     pub message: String,
 }
+
+/// The status's lines about buckets.
+#[derive(Debug)]
+pub struct BucketFindings {
+    /// The buckets whose policy has no effect.
+    pub warnings: Vec<Warning>,
+    /// The buckets that need attention, although nothing is wrong.
+    pub advice: Vec<String>,
+}
+
+impl BucketFindings {
+    /// Adds the lines to a status.
+    pub fn add_to(self, status: &mut ClusterStatus) {
+        status.warnings.extend(self.warnings);
+        status.advice.extend(self.advice);
+    }
+}

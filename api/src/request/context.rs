@@ -359,7 +359,9 @@ impl RequestContext {
     /// Returns a copy with a fresh deadline for the commit of a body. It may take as long as the
     /// body `took`, within limits, because the client would otherwise have to send it all again.
     pub(crate) fn after_transfer(&self, took: Duration) -> Self {
-        self.until(Instant::now() + took.min(limits::TRANSFER_METADATA_WAIT).max(self.wait))
+        self.until(
+            Instant::now() + took.min(crate::ports::limits::TRANSFER_METADATA_WAIT).max(self.wait),
+        )
     }
 
     /// Returns a copy with a fresh deadline, for use after reading a body or finishing a job step.

@@ -30,6 +30,7 @@ use skep_raft::handle::{Metadata, Proposed};
 use tokio::time::Instant;
 
 use crate::limits;
+use crate::ports::{Proposal, Written};
 
 tokio::task_local! {
     static CURRENT: ReadIds;
@@ -181,6 +182,18 @@ impl Drop for CommandInFlight {
     fn drop(&mut self) {
         self.0.lock().suspensions -= 1;
     }
+}
+
+/// Commits a content as a command of the current request. See [`UnnamedContent::commit`].
+///
+/// [`UnnamedContent::commit`]: crate::ports::UnnamedContent::commit
+pub(crate) async fn commit(
+    written: Written,
+    command: impl Into<Proposal>,
+    deadline: Instant,
+) -> Result<Proposed, ProposeError> {
+    let _in_flight = CommandInFlight::begin();
+    written.content.commit(command.into(), deadline).await
 }
 
 /// A handle to the metadata whose reads use the current request's ids, if there is a request.

@@ -23,7 +23,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::read_pacer::ReadPacer;
 use crate::exchange::wire::{Context, RestFailure};
 use crate::limits;
-use crate::metrics::Interface;
+use crate::ports::protocols::Interface;
 use crate::ports::protocols::ProtocolMeter;
 
 mod account_events;

@@ -32,7 +32,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::peers::allow_peers;
 use crate::exchange::put_headers::MTIME;
 use crate::exchange::wire::RestFailure;
-use crate::metrics::Interface;
+use crate::ports::protocols::Interface;
 use crate::ports::protocols::ProtocolMeter;
 use crate::request::client_address::client_address;
 use crate::request::conditions::RequestConditions;

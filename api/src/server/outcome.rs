@@ -18,8 +18,9 @@ use http_body::{Body as HttpBody, Frame, SizeHint};
 
 use crate::app::refusals::Refused;
 use crate::error_code::Failure;
-use crate::metrics::{self, Interface};
+use crate::metrics;
 use crate::ports::BodyError;
+use crate::ports::protocols::Interface;
 use crate::ports::protocols::ProtocolMeter;
 
 /// Counts a response. One that is streamed reaches the metrics when it ends.

@@ -2,7 +2,6 @@
 
 pub(super) mod client_socket;
 pub(super) mod paced_socket;
-pub mod receive_buffer;
 pub(super) mod request_line;
 pub(super) mod rewound;
 pub(super) mod socket_buffers;

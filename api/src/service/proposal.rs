@@ -33,6 +33,7 @@ use crate::limits;
 use crate::ports::{Proposal, Written};
 use crate::request::account;
 use crate::request::context::RequestContext;
+use crate::request::read_ids;
 use crate::service::content::upload_pin;
 use crate::service::files::restrictions::confine_notes;
 use crate::service::paths::place::Place;
@@ -194,7 +195,7 @@ impl Service {
                 (Instant::now() < deadline).then_some(command)
             })
         });
-        let error = match written.commit(proposal, deadline).await {
+        let error = match read_ids::commit(written, proposal, deadline).await {
             Ok(proposed) => return Ok(proposed),
             Err(error) => error,
         };

@@ -11,13 +11,13 @@ use skep_api::service::{KeyPairOwner, KeySetup, set_up_key};
 use skep_placement::ids::RecordId;
 use tonic::Status;
 
-use super::wire::{
+use super::{AdminCall, AdminParts, status};
+use crate::admin_wire::{
     AccessToken, ChangeUserReply, ChangeUserRequest, CreateTokenReply, CreateTokenRequest,
     CreateUserReply, CreateUserRequest, DeleteTokenReply, DeleteTokenRequest, DeleteUserReply,
     DeleteUserRequest, ListTokensReply, ListTokensRequest, ListUsersReply, ListUsersRequest,
     SetPasswordReply, SetPasswordRequest, User,
 };
-use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
     pub(super) async fn list_users(

@@ -21,10 +21,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Duration, Instant};
 use tonic::{Request, Status};
 
-use super::wire::{
+use super::{AdminCall, AdminParts, admit};
+use crate::admin_wire::{
     BackupPage, BackupRow, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
 };
-use super::{AdminCall, AdminParts, admit};
 
 /// The size at which a page of rows is full.
 const PAGE_BYTES: usize = 256 << 10;

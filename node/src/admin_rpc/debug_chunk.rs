@@ -8,8 +8,8 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use super::storage::code;
-use super::wire::{Chunk, DebugChunkReply, DebugChunkRequest, Shard};
 use super::{AdminCall, AdminParts, status};
+use crate::admin_wire::{Chunk, DebugChunkReply, DebugChunkRequest, Shard};
 use crate::chunk_io::{instance_id, instance_record};
 use crate::cluster_map::ClusterMap;
 use crate::device_store::ShardKey;

@@ -9,7 +9,7 @@ use skep_cipher::DiskKey;
 use tonic::Status;
 
 use super::AdminParts;
-use super::wire::{
+use crate::admin_wire::{
     DebugCheckReply, DebugCheckRequest, DebugLogReply, DebugLogRequest, DebugSegmentReply,
     DebugSegmentRequest, LogFile, Replica, Segment, SegmentRecord,
 };

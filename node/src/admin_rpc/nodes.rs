@@ -4,11 +4,11 @@ use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{GroupId, NodeId};
 use tonic::Status;
 
-use super::wire::{
+use super::{AdminCall, AdminParts, status};
+use crate::admin_wire::{
     CreateJoinTokenReply, CreateJoinTokenRequest, GreetReply, GreetRequest, OfferFolderReply,
     OfferFolderRequest, StatusReply, StatusRequest,
 };
-use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
     pub(super) async fn greet(&self, request: GreetRequest) -> Result<GreetReply, Status> {

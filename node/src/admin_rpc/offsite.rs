@@ -8,13 +8,13 @@ use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
-use super::wire::offsite_request::What;
-use super::wire::{OffsiteReply, OffsiteRequest};
 use super::{AdminParts, PeerIdentity, status};
+use crate::admin_wire::offsite_request::What;
+use crate::admin_wire::{OffsiteReply, OffsiteRequest};
 use crate::backup::offsite::scheduler::check_folders;
-use crate::backup::offsite::status::now;
 use crate::chunk_io::instance_id;
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
+use crate::clock::cluster_now;
 
 impl AdminParts {
     pub(super) async fn offsite(
@@ -30,7 +30,7 @@ impl AdminParts {
             What::Command(command) => {
                 let mut what = decode::<meta::BackupCommand>(command)?.what.ok_or_else(unknown)?;
                 if let meta::backup_command::What::End(end) = &mut what {
-                    end.ended_at = now(&self.metadata);
+                    end.ended_at = cluster_now(&self.metadata);
                 }
                 if let meta::backup_command::What::Schedule(set) = &what
                     && let Some(schedule) = set.schedule.clone()

@@ -7,9 +7,9 @@ use skep_placement::ids::NodeId;
 use skep_raft::options::Peers;
 use tonic::{Request, Status};
 
-use super::wire::admin_client::AdminClient;
-use super::wire::{AskPeerReply, AskPeerRequest};
 use super::{PeerIdentity, status};
+use crate::admin_wire::admin_client::AdminClient;
+use crate::admin_wire::{AskPeerReply, AskPeerRequest};
 use crate::converter::RESULT_BYTES_MAX;
 use crate::peers::NodePeers;
 

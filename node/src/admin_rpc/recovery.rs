@@ -16,7 +16,9 @@ use tokio::time::{Instant, sleep};
 use tonic::{Request, Status};
 
 use super::AdminService;
-use super::wire::{RecoverGroupReply, RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
+use crate::admin_wire::{
+    RecoverGroupReply, RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest,
+};
 use crate::chunk_io::{TailCheck, TailReport};
 use crate::rpc_server::PeerIdentity;
 

@@ -3,8 +3,8 @@
 
 use tonic::Status;
 
-use super::wire::{CallRestReply, CallRestRequest};
 use super::{AdminCall, AdminParts, status};
+use crate::admin_wire::{CallRestReply, CallRestRequest};
 
 impl AdminParts {
     pub(super) async fn call_rest(

@@ -8,8 +8,10 @@ use skep_metadata::wire::meta::v1::JobState;
 use skep_placement::ids::RecordId;
 use tonic::Status;
 
-use super::wire::{JobProgressReply, JobProgressRequest, JobStage, RestoreReply, RestoreRequest};
 use super::{AdminCall, AdminParts, status};
+use crate::admin_wire::{
+    JobProgressReply, JobProgressRequest, JobStage, RestoreReply, RestoreRequest,
+};
 
 impl AdminParts {
     /// Restores a path with a single command. If too many entries differ for that, queues a job.

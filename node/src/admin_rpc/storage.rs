@@ -7,12 +7,12 @@ use skep_placement::ids::DatasourceId;
 use skep_placement::profile::Code;
 use tonic::Status;
 
-use super::wire::{
+use super::{AdminCall, AdminParts, status};
+use crate::admin_wire::{
     ChangeDatasourceReply, ChangeDatasourceRequest, CreateDatasourceReply, CreateDatasourceRequest,
     Datasource, ListDatasourcesReply, ListDatasourcesRequest, ListPoliciesReply,
     ListPoliciesRequest, ListUnreadableReply, ListUnreadableRequest, Policy, UnreadableVersion,
 };
-use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
     pub(super) async fn list_datasources(

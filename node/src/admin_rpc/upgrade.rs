@@ -5,11 +5,11 @@ use skep_metadata::wire::meta::v1::Command;
 use skep_placement::ids::NodeId;
 use tonic::Status;
 
-use super::wire::{
+use super::{AdminCall, AdminParts, status};
+use crate::admin_wire::{
     CheckStopReply, CheckStopRequest, FolderLevelReply, FolderLevelRequest, UpgradeReply,
     UpgradeRequest, UpgradeStep,
 };
-use super::{AdminCall, AdminParts, status};
 use crate::cluster_actions::find_node;
 use crate::upgrade::UpgradeError;
 

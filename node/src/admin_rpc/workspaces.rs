@@ -10,12 +10,13 @@ use skep_placement::ids::RecordId;
 use tonic::Status;
 
 use super::accounts::shown;
-use super::wire::{
-    self, ChangeWorkspaceReply, ChangeWorkspaceRequest, CreateWorkspaceReply,
-    CreateWorkspaceRequest, DeleteWorkspaceReply, DeleteWorkspaceRequest, GrantReply, GrantRequest,
-    ListWorkspacesReply, ListWorkspacesRequest, Workspace,
-};
 use super::{AdminCall, AdminParts, status};
+use crate::admin_wire as wire;
+use crate::admin_wire::{
+    ChangeWorkspaceReply, ChangeWorkspaceRequest, CreateWorkspaceReply, CreateWorkspaceRequest,
+    DeleteWorkspaceReply, DeleteWorkspaceRequest, GrantReply, GrantRequest, ListWorkspacesReply,
+    ListWorkspacesRequest, Workspace,
+};
 
 impl AdminParts {
     pub(super) async fn list_workspaces(

@@ -14,7 +14,7 @@ use skep_placement::ids::GroupId;
 
 use super::BackupError;
 use super::message_file::{MessageReader, MessageWriter};
-use crate::admin_rpc::wire::BackupPage;
+use crate::admin_wire::BackupPage;
 use crate::durable_file::{self, FileError, MODE_SECRET};
 use crate::encryption::{self, AtRest};
 use crate::folder_format::{FORMAT, format_at, level_of};

@@ -37,11 +37,9 @@ pub(crate) mod run;
 mod s3_answer;
 pub(crate) mod scheduler;
 pub(crate) mod scratch;
-pub(crate) mod status;
 mod store;
 pub(crate) mod target;
 #[cfg(test)]
 mod tests;
 pub(crate) mod verify;
 pub(crate) mod work_meter;
-pub(crate) mod writer;

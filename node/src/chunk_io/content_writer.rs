@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesOrdered;
-use skep_api::limits::TRANSFER_METADATA_WAIT;
+use skep_api::ports::limits::TRANSFER_METADATA_WAIT;
 use skep_api::ports::{BodyError, ByteStream, ContentWriteRequest, WriteError, Written};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, GroupId};

@@ -10,7 +10,7 @@ use skep_api::ports::{ActionMode, ClusterAction};
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::{output, progress};
-use crate::admin_rpc::wire::CallRestRequest;
+use crate::admin_wire::CallRestRequest;
 use crate::cluster_actions::UNFINISHED;
 
 /// The time for an action, which may include probing a node and checking all chunks.

@@ -26,7 +26,7 @@ use tonic::{Response, Streaming};
 use super::client::Admin;
 use super::errors::CliError;
 use super::{ConfigSource, block_on, output};
-use crate::admin_rpc::wire::{
+use crate::admin_wire::{
     BackupPage, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
 };
 use crate::backup::folder::{BackedUpGroup, Backup};

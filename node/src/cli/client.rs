@@ -14,7 +14,7 @@ use tonic::{Code, Response, Status};
 
 use super::errors::CliError;
 use super::{ConfigSource, block_on, output};
-use crate::admin_rpc::wire::admin_client::AdminClient;
+use crate::admin_wire::admin_client::AdminClient;
 use crate::backup::lost_data_folder::LostDataFolder;
 use crate::config::Config;
 use crate::identity::require_member;

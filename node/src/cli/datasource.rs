@@ -12,7 +12,7 @@ use super::errors::CliError;
 use super::people::rest::RestTarget;
 use super::people::spread_homes::{self, SpreadHomesArguments};
 use super::{amount, output};
-use crate::admin_rpc::wire::{
+use crate::admin_wire::{
     ChangeDatasourceRequest, CreateDatasourceRequest, Datasource, ListDatasourcesRequest,
     ListPoliciesRequest, Policy,
 };

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 use super::client::TargetNode;
 use super::errors::CliError;
 use super::output;
-use crate::admin_rpc::wire::{
+use crate::admin_wire::{
     Chunk, DebugCheckRequest, DebugChunkRequest, DebugLogReply, DebugLogRequest, DebugSegmentReply,
     DebugSegmentRequest,
 };

@@ -98,7 +98,7 @@ pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
         Some(path) => (read_secret(path)?, false),
         None => (password::generate(), true),
     };
-    crate::telemetry::init_logging(&crate::telemetry::LoggingOptions {
+    crate::telemetry::init_logging(&crate::config::logging::LoggingOptions {
         filter: "warn".to_owned(),
         ..config.log
     })

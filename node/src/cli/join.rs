@@ -9,7 +9,7 @@ use super::client::{TargetNode, begin_lookups};
 use super::errors::CliError;
 use super::init::read_secret;
 use super::{ConfigSource, block_on, output};
-use crate::admin_rpc::wire::CreateJoinTokenRequest;
+use crate::admin_wire::CreateJoinTokenRequest;
 use crate::backup::lost_data_folder::LostDataFolder;
 use crate::config::Config;
 use crate::disks::folder::check_unused;

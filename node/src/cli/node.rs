@@ -8,7 +8,8 @@ use super::errors::CliError;
 use super::node_change::{self, NodeCommand};
 use super::{ConfigSource, key_value};
 use crate::config::{Config, Overrides};
-use crate::node::{Node, RunError};
+use crate::node::Node;
+use crate::node_errors::RunError;
 
 const AFTER_HELP: &str = "\
 The node runs in the foreground and logs to standard error. On SIGTERM or Ctrl-C it reports that

@@ -8,9 +8,9 @@ use serde_json::json;
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::{output, status};
-use crate::admin_rpc::wire::CheckStopRequest;
+use crate::admin_wire::CheckStopRequest;
 use crate::cluster_actions::UNFINISHED;
-use crate::node::CANNOT_RESTART;
+use crate::status::details::CANNOT_RESTART;
 
 const AFTER_HELP: &str = "\
 The command changes nothing and reserves nothing, so stop only one node after each success. It

@@ -11,7 +11,7 @@ use skep_raft::errors::REMOVED;
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
-use crate::admin_rpc::wire::StatusRequest;
+use crate::admin_wire::StatusRequest;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between progress lines if the output cannot show a progress bar.

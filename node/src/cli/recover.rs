@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
-use crate::admin_rpc::wire::{RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
+use crate::admin_wire::{RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
 
 /// The timeout for recovery, which applies a replica's whole log and copies its state.
 const CALL_TIMEOUT: Duration = Duration::from_secs(360);

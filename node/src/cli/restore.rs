@@ -9,7 +9,7 @@ use skep_placement::ids::RecordId;
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
-use crate::admin_rpc::wire::{JobProgressRequest, JobStage, RestoreReply, RestoreRequest};
+use crate::admin_wire::{JobProgressRequest, JobStage, RestoreReply, RestoreRequest};
 
 const AFTER_HELP: &str = "\
 Everything below the path is restored at once: changed files get their old content as a new

@@ -11,7 +11,7 @@ use super::errors::CliError;
 use super::init::read_secret;
 use super::output;
 use super::token::{TokenOptions, end, row};
-use crate::admin_rpc::wire::{
+use crate::admin_wire::{
     AccessToken, DeleteTokenRequest, KeyPairLimits, KeyPairSetup, ListTokensRequest,
 };
 

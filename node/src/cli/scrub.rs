@@ -10,7 +10,7 @@ use skep_api::ports::{ActionMode, ClusterAction, ScrubStatus};
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::{action, output};
-use crate::admin_rpc::wire::StatusRequest;
+use crate::admin_wire::StatusRequest;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
-use crate::admin_rpc::wire::StatusRequest;
+use crate::admin_wire::StatusRequest;
 use crate::status::verdict::StatusVerdict;
 
 const AFTER_HELP: &str = "\

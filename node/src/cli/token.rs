@@ -5,9 +5,7 @@ use clap::{Args, Subcommand};
 use super::client::TargetNode;
 use super::errors::CliError;
 use super::output;
-use crate::admin_rpc::wire::{
-    AccessToken, CreateTokenRequest, DeleteTokenRequest, ListTokensRequest,
-};
+use crate::admin_wire::{AccessToken, CreateTokenRequest, DeleteTokenRequest, ListTokensRequest};
 
 const AFTER_HELP: &str = "\
 A token lets a script act as its user: `curl -H \"Authorization: Bearer TOKEN\" …`.

@@ -5,7 +5,7 @@ use clap::Args;
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
-use crate::admin_rpc::wire::{
+use crate::admin_wire::{
     Datasource, ListDatasourcesRequest, ListUnreadableRequest, UnreadableVersion,
 };
 

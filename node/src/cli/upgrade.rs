@@ -7,7 +7,7 @@ use super::client::TargetNode;
 use super::errors::CliError;
 use super::first_format::{self, FirstFormatArguments};
 use super::output;
-use crate::admin_rpc::wire::{UpgradeRequest, UpgradeStep};
+use crate::admin_wire::{UpgradeRequest, UpgradeStep};
 use crate::upgrade::{MemberLevels, UpgradeStatus};
 
 const AFTER_HELP: &str = "\

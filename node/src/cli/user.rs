@@ -14,7 +14,7 @@ use super::people::deletion;
 use super::people::invite::{self, InviteArguments};
 use super::people::rest::RestTarget;
 use super::{amount, output};
-use crate::admin_rpc::wire::{
+use crate::admin_wire::{
     ChangeUserRequest, CreateUserRequest, ListUsersRequest, SetPasswordRequest, User,
 };
 

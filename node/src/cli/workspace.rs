@@ -7,7 +7,7 @@ use super::consent::Consent;
 use super::errors::CliError;
 use super::people::rest::RestTarget;
 use super::{amount, output};
-use crate::admin_rpc::wire::{
+use crate::admin_wire::{
     ChangeWorkspaceRequest, CreateWorkspaceRequest, DeleteWorkspaceRequest, GrantRequest,
     ListWorkspacesRequest, Workspace,
 };

@@ -11,8 +11,8 @@ use skep_placement::ids::{DeviceId, NodeId};
 use tokio::time::timeout;
 
 use super::{ActionRequest, ClusterActions, conflict, nodes, prepared, size};
-use crate::admin_rpc::wire::admin_client::AdminClient;
-use crate::admin_rpc::wire::{OfferFolderReply, OfferFolderRequest};
+use crate::admin_wire::admin_client::AdminClient;
+use crate::admin_wire::{OfferFolderReply, OfferFolderRequest};
 
 /// The time that a node has to inspect a folder.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(15);

@@ -9,7 +9,7 @@ use skep_metadata::wire::meta::v1::{self as meta, NodeState, operator_command::W
 use skep_placement::ids::{DeviceId, NodeId};
 
 use super::{ActionRequest, conflict, prepared, room, size};
-use crate::backup::offsite::writer;
+use crate::status::backup_writer;
 
 /// The size of the largest quorum that a group can need.
 const QUORUM_MAX: usize = 3;
@@ -187,7 +187,7 @@ impl ActionRequest<'_> {
 /// Adds a warning to the removal of the node that writes the scheduled backups.
 pub(super) fn warn_of_backups(view: &SystemView, mut action: PreparedAction) -> PreparedAction {
     if let Some(What::RemoveNode(removal)) = room::operation(&action.command) {
-        action.message.extend(writer::removal_warning(view, NodeId(removal.id)));
+        action.message.extend(backup_writer::removal_warning(view, NodeId(removal.id)));
     }
     action
 }

@@ -9,10 +9,11 @@ use skep_placement::ids::NodeId;
 use super::source::{Fault, Faults, Overrides, Source};
 use super::values::{host_port, name, network, node_name, socket, web_origin, web_url};
 use super::{
-    ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LimitsConfig, MemoryPlan,
-    NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
+    ApiConfig, ApiTls, Config, DeviceConfig, LimitsConfig, MemoryPlan, NodeConfig, RaftConfig,
+    RpcConfig, is_loopback, keys,
 };
-use crate::telemetry::{LogFormat, LoggingOptions, check_filter};
+use crate::chunk_io::CollectionConfig;
+use crate::config::logging::{LogFormat, LoggingOptions, check_filter};
 
 const MIB: u64 = 1 << 20;
 const DEVICES_MAX: usize = 64;

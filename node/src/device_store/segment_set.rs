@@ -119,7 +119,7 @@ impl SegmentSet {
         }
         let state =
             Mutex::new(SegmentSetState { known, emptying, unread, ..SegmentSetState::default() });
-        let frees_holes = crate::disks::file_system::frees_holes(&folder);
+        let frees_holes = crate::file_system_type::frees_holes(&folder);
         Ok(Self { folder, identity, files, open_max, key, frees_holes, state })
     }
 

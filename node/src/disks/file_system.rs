@@ -8,12 +8,12 @@ use skep_api::ports::Warning;
 use super::folder::FolderRefusal;
 use super::mount_table::Mount;
 use crate::config::Config;
+use crate::file_system_type::type_of;
 
 /// The types that `statfs` reports.
 const TMPFS: u32 = 0x0102_1994;
 const RAMFS: u32 = 0x8584_58f6;
 const ZFS: u32 = 0x2fc1_2fc1;
-const BTRFS: u32 = 0x9123_683e;
 const FUSE: u32 = 0x6573_5546;
 const NFS: u32 = 0x6969;
 const SMB: u32 = 0x517b;
@@ -91,20 +91,10 @@ fn partly_shared<'a>(
     pairs.find(|[one, other]| !are_all_shared && are_shared(one, other))
 }
 
-/// Returns false if a hole in a file may keep its space, although `st_blocks` falls. btrfs frees an
-/// extent only as a whole.
-pub(crate) fn frees_holes(folder: &Path) -> bool {
-    type_of(folder) != Some(BTRFS)
-}
-
-fn type_of(folder: &Path) -> Option<u32> {
-    let found = folder.ancestors().find_map(|path| rustix::fs::statfs(path).ok())?;
-    u32::try_from(found.f_type).ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::file_system_type::BTRFS;
 
     #[test]
     fn devices_must_share_one_file_system_or_none() {

@@ -11,7 +11,7 @@ use super::origin::{self, Origin};
 use crate::device_folders::{DeviceFolder, DeviceFoldersError};
 use crate::device_store::{DeviceIdentity, OpenError, identity_of, is_vacant};
 use crate::durable_file::FileError;
-use crate::node::NodeStartError;
+use crate::node_errors::NodeStartError;
 use crate::writable::{UnwritableFolder, check_writable};
 
 /// The reason why a folder cannot become a device.

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use super::Disks;
 use crate::device_folders::DeviceFolder;
 use crate::device_store::{DeviceStore, OpenProgress};
-use crate::node::NodeStartError;
+use crate::node_errors::NodeStartError;
 
 /// The reason why a device refuses requests during its opening.
 pub(crate) const BEING_OPENED: &str = "its index is being rebuilt";

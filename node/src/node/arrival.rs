@@ -14,8 +14,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::port::{Port, ReadinessTracker};
-use crate::admin_rpc::wire::GreetRequest;
-use crate::admin_rpc::wire::admin_client::AdminClient;
+use crate::admin_wire::GreetRequest;
+use crate::admin_wire::admin_client::AdminClient;
 use crate::health::groups::LocalGroups;
 use crate::status::StatusSource;
 

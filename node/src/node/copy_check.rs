@@ -16,10 +16,11 @@ use skep_placement::ids::NodeId;
 use skep_raft::options::Peers;
 use tokio::time::timeout;
 
-use super::{NodeBase, NodeStartError};
-use crate::admin_rpc::wire::OwnAddressRequest;
-use crate::admin_rpc::wire::admin_client::AdminClient;
+use super::NodeBase;
+use crate::admin_wire::OwnAddressRequest;
+use crate::admin_wire::admin_client::AdminClient;
 use crate::durable_file::{self, MODE_PLAIN};
+use crate::node_errors::NodeStartError;
 use crate::peers::{NodePeers, dial_address};
 use crate::tls::Alpn;
 use crate::tls::verify::Expected;

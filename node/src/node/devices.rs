@@ -12,7 +12,7 @@ use skep_raft::handle::Metadata;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use super::{NodeBase, NodeStartError};
+use super::NodeBase;
 use crate::config::DeviceConfig;
 use crate::device_folders::{DeviceFolder, weigh};
 use crate::device_store::{DeviceEvent, DeviceStore, OpenProgress};
@@ -20,6 +20,7 @@ use crate::disks::Disks;
 use crate::disks::folder::check_unused;
 use crate::disks::openings::{BEING_OPENED, DeviceOpenings, FinishedOpening};
 use crate::form::device_record;
+use crate::node_errors::NodeStartError;
 
 const DEADLINE: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(300);

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use skep_placement::ids::NodeId;
 
-use super::NodeStartError;
 use crate::config::DeviceConfig;
 use crate::device_store::{GROWTH_MARK_FILE, original_identity};
 use crate::durable_file::{self, FileError};
 use crate::identity::StoredIdentity;
 use crate::known_nodes;
+use crate::node_errors::NodeStartError;
 
 /// Returns the folders that hold devices of this node. No other folder may be written or believed.
 pub(super) fn own_devices(devices: &[DeviceConfig], own: StoredIdentity) -> Vec<PathBuf> {

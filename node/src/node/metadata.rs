@@ -8,10 +8,10 @@ use skep_raft::consensus::replica::rocks::RocksStores;
 use skep_raft::options::MetadataOptions;
 use skep_raft::store::{RocksOptions, RocksShared};
 
-use super::NodeStartError;
 use crate::clock::System;
 use crate::config::Config;
 use crate::identity::StoredIdentity;
+use crate::node_errors::NodeStartError;
 use crate::telemetry::log_queue;
 
 /// The subfolder of the data folder that holds the log and the groups' states.

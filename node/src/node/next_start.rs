@@ -25,9 +25,6 @@ use crate::tls::api::ServedCertificate;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// The words that precede each fault in the status and in `ok-to-stop`.
-pub(crate) const CANNOT_RESTART: &str = "could not start again";
-
 /// Starts the watch. The channel has the reasons why the node could not start again.
 pub(super) fn spawn(
     base: &NodeBase,

@@ -6,17 +6,13 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use skep_api::limits::ANONYMOUS_SOCKETS;
 
-use super::NodeStartError;
 use crate::config::LimitsConfig;
-use crate::device_store::limits::INDEX_FILES_MAX;
+use crate::disks::open_files::device_files;
+use crate::node_errors::NodeStartError;
 use crate::rpc_server::STRANGERS_MAX;
 
 /// The lowest limit with which a node starts.
 const LIMIT_MIN: u64 = 4_096;
-/// The number of segments that a device may keep open, however low the limit is.
-const SEGMENTS_MIN: usize = 16;
-/// The descriptors that all devices together get, if that is at most a quarter of the limit.
-const DEVICE_FILES_MIN: usize = 2_048;
 /// The sockets that clients can hold without a slot for a connection or a feed.
 const OTHER_SOCKETS: usize = ANONYMOUS_SOCKETS + STRANGERS_MAX;
 
@@ -45,18 +41,6 @@ pub(super) fn make_room_for(limits: &mut LimitsConfig) -> Result<(), NodeStartEr
 /// Returns the most feeds among `room` sockets. Connections keep up to an eighth of those.
 fn feeds_within(room: usize, connections: usize) -> usize {
     room - connections.min(room / 8)
-}
-
-/// Returns how many segments each of a node's devices may keep open.
-pub(crate) fn segments_per_device(devices: usize) -> usize {
-    let limit = getrlimit(Resource::Nofile).current.and_then(|it| usize::try_from(it).ok());
-    let share = device_files(limit.unwrap_or(usize::MAX)) / devices.max(1);
-    share.saturating_sub(INDEX_FILES_MAX.into()).max(SEGMENTS_MIN)
-}
-
-/// Returns the descriptors for the segments and indexes of all devices.
-fn device_files(limit: usize) -> usize {
-    DEVICE_FILES_MIN.clamp(limit / 8, limit / 4)
 }
 
 /// Returns the number of connections and feeds that fit together.

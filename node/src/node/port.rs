@@ -7,12 +7,12 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use skep_api::converter::ConverterTask;
 use skep_api::error_code::Failure;
+use skep_api::node_port::NodePort;
 use skep_api::ports::outside::OutsideOutages;
 use skep_api::ports::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::protocols::ProtocolMeters;
 use skep_api::ports::{
-    ActionMode, ByteStream, ClusterAction, ClusterStatus, NodePort, NodeReplacement,
-    PreparedAction, Warning,
+    ActionMode, ByteStream, ClusterAction, ClusterStatus, NodeReplacement, PreparedAction, Warning,
 };
 use skep_metadata::system_view::SystemView;
 use skep_placement::cluster_view::DeviceState;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::limits::ERRAND_INTERVAL;
 use skep_api::server::ServerOptions;
+use skep_api::service::bucket_findings;
 use skep_api::service::jobs::worker::Worker;
 use skep_placement::ids::BootNumber;
 use skep_raft::handle::Metadata;
@@ -18,15 +19,16 @@ use super::port::{Port, ReadinessTracker};
 use super::shards::DeferredShardHandler;
 use super::upkeep::Registration;
 use super::{
-    Addresses, Node, NodeBase, NodeStartError, RpcTask, Servers, TASKS_STOP_TIMEOUT, arrival,
-    devices, first_call, next_start, upkeep,
+    Addresses, Node, NodeBase, RpcTask, Servers, TASKS_STOP_TIMEOUT, arrival, devices, first_call,
+    next_start, upkeep,
 };
-use crate::admin_rpc::wire::admin_server::AdminServer;
 use crate::admin_rpc::{AdminParts, AdminService};
+use crate::admin_wire::admin_server::AdminServer;
 use crate::backup::offsite::limits::CHUNK_MESSAGE_BYTES_MAX;
 use crate::backup::offsite::scheduler::BackupScheduler;
 use crate::clock::{ClusterClock, System};
 use crate::cluster_actions::ClusterActions;
+use crate::cluster_actions::retiring::RemovalWorker;
 use crate::disks::Disks;
 use crate::disks::openings::DeviceOpenings;
 use crate::disks::watch::DiskWatcher;
@@ -34,13 +36,13 @@ use crate::encryption::AtRest;
 use crate::health::MetricsSource;
 use crate::health::reported_status::ReportedStatus;
 use crate::join::service::JoinService;
+use crate::node_errors::NodeStartError;
 use crate::peers::stored_answers;
 use crate::rpc_server::{RpcRouter, RpcServer};
 use crate::status::{DetailsSource, StatusSource};
 use crate::storage::{Storage, StorageOptions};
 use crate::tasks::Tasks;
 use crate::upgrade::{LevelGuard, Upgrade};
-use crate::workers::removal::RemovalWorker;
 
 /// A partly started node: its metadata groups are running and served on the RPC port.
 pub(super) struct StartingNode {
@@ -245,6 +247,7 @@ impl StartingNode {
         let status = StatusSource {
             deleted: Default::default(),
             is_encrypted: disks.key.is_some(),
+            bucket_findings: |metadata, view, wait| Box::pin(bucket_findings(metadata, view, wait)),
             node: base.identity.node,
             boot: base.identity.boot,
             cluster: base.identity.cluster,

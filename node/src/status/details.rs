@@ -18,10 +18,12 @@ use tokio::sync::watch;
 use crate::chunk_rpc::server::LocalDevices;
 use crate::config::Config;
 use crate::disks::report::FolderReport;
-use crate::node::CANNOT_RESTART;
 use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeTls, renewal};
 use crate::workers::sweep::unknown;
+
+/// The words that precede each fault in the status and in `ok-to-stop`.
+pub(crate) const CANNOT_RESTART: &str = "could not start again";
 
 /// The source of this node's own facts.
 #[derive(Clone, Debug)]

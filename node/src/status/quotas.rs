@@ -3,8 +3,8 @@
 //! Invariant: the list is bounded, and the status warns if it was truncated.
 
 use futures_util::future::join_all;
+use skep_api::ports::home_name;
 use skep_api::ports::{ClusterStatus, QuotaStatus, Warning};
-use skep_api::service::paths::place::home_name;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;

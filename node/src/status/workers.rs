@@ -16,8 +16,8 @@ use tokio::time::timeout;
 use super::details::NodeDetails;
 use super::rows::LEAVING;
 use super::{DatasourceCounters, RESPONSE_TIMEOUT, StatusSource};
-use crate::admin_rpc::wire::ListWorkersRequest;
-use crate::admin_rpc::wire::admin_client::AdminClient;
+use crate::admin_wire::ListWorkersRequest;
+use crate::admin_wire::admin_client::AdminClient;
 use crate::cluster_map::ClusterMap;
 
 /// Returns the status of this node's workers.

@@ -17,8 +17,8 @@ use skep_raft::options::Peers;
 use tokio::time::timeout;
 use tonic::Code;
 
-use crate::admin_rpc::wire::admin_client::AdminClient;
-use crate::admin_rpc::wire::{FolderLevelReply, FolderLevelRequest};
+use crate::admin_wire::admin_client::AdminClient;
+use crate::admin_wire::{FolderLevelReply, FolderLevelRequest};
 use crate::config::Config;
 use crate::identity::{read_level, require_member};
 use crate::known_nodes;

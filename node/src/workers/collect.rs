@@ -28,6 +28,7 @@ use super::calls::GroupCalls;
 use super::totals_cache::TotalsCache;
 use crate::chunk_io::{Chunks, Groups, clock_stamp, instance_id, instance_record};
 use crate::chunk_rpc::ShardTransport;
+use crate::clock::cluster_now;
 use crate::cluster_map::ClusterMaps;
 use crate::device_store::ShardKey;
 
@@ -120,7 +121,10 @@ impl CollectWorker {
     /// Returns true while an off-site backup may need listed shards. A full device overrides that:
     /// the backup may then fail, but uploads go on.
     fn awaits_backup(&self, raft: &Metadata) -> bool {
-        crate::backup::offsite::status::is_running(raft) && !self.chunks.has_full_device()
+        let cluster = raft.system_stale().cluster().ok().flatten();
+        let runs = cluster.and_then(|cluster| cluster.backup).unwrap_or_default().running;
+        let is_running = runs.values().any(|run| run.held_until > cluster_now(raft));
+        is_running && !self.chunks.has_full_device()
     }
 
     /// Deletes the instances and copies that were listed at or before the log index `replicated`,

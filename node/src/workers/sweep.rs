@@ -35,7 +35,7 @@ use crate::chunk_rpc::server::LocalDevices;
 use crate::cluster_map::ClusterMaps;
 use crate::device_health::DeviceHealth;
 use crate::device_store::SweepCandidates;
-use crate::status::device_warning::is_nearly_full;
+use crate::measurements::is_nearly_full;
 
 /// The time between two full passes over a device, unless something calls for one.
 const FULL_PASS_PERIOD: Duration = Duration::from_secs(30 * 24 * 60 * 60);

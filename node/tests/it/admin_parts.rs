@@ -1,8 +1,8 @@
 //! Builds an admin service outside the crate `skep`, as a program that embeds a node would.
 
-use skep::admin_rpc::wire::admin_server::Admin;
-use skep::admin_rpc::wire::{DebugSegmentRequest, ListUsersRequest};
 use skep::admin_rpc::{AdminParts, AdminService};
+use skep::admin_wire::admin_server::Admin;
+use skep::admin_wire::{DebugSegmentRequest, ListUsersRequest};
 use skep::config::{Config, Overrides};
 use skep::encryption::AtRest;
 use skep::form::{FormOptions, HomeLayout, form};

@@ -20,6 +20,7 @@ pub mod log_allowance;
 pub mod metrics;
 pub mod out_of_line;
 pub mod rate;
+pub mod receive_buffer;
 pub mod slots;
 pub mod time_shares;
 

@@ -14,11 +14,11 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use skep_admission::budget::{Budget, BudgetPermit, network_of};
+use skep_admission::receive_buffer;
 use socket2::SockRef;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
 
-use super::receive_buffer;
 use crate::limits;
 
 /// One of the two buffers of a socket.

@@ -10,9 +10,9 @@ use skep_metadata::wire::meta::v1::{ContentQuery, Entry, EntryPath, query};
 use crate::auth::rights::{Authorized, PreviewContent};
 use crate::error_code::Failure;
 use crate::metrics;
+use crate::ports::transfer_retry::TransferRetry;
 use crate::ports::{BodyError, ByteStream};
 use crate::request::context::RequestContext;
-use crate::request::transfer_retry::TransferRetry;
 use crate::service::Service;
 use crate::service::paths::place::Place;
 

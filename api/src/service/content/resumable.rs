@@ -32,6 +32,7 @@ use crate::auth::rights::{Authorized, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::{ByteStream, ContentWriteRequest, Written};
 use crate::request::context::RequestContext;
+use crate::request::read_ids;
 use crate::service::content::{PutRequest, refuse_early};
 use crate::service::files::tree::entry_of;
 use crate::service::paths::place::Place;
@@ -161,7 +162,7 @@ impl Service {
         });
         let command = upload_command(&proof, append, context);
         let deadline = context.after_transfer(begun.elapsed()).deadline();
-        written.commit(command, deadline).await.map_err(upload_failure)?;
+        read_ids::commit(written, command, deadline).await.map_err(upload_failure)?;
         Ok(progress)
     }
 

@@ -14,27 +14,10 @@ use super::buckets::DATASOURCE;
 use super::folders::{self, BucketFolder};
 use super::holds::DAYS_MAX;
 use super::public;
-use crate::ports::{ClusterStatus, Warning, WarningKind};
+use crate::ports::{BucketFindings, Warning, WarningKind};
 
 /// The most lines of one kind.
 const SHOWN_MAX: usize = 20;
-
-/// The status's lines about buckets.
-#[derive(Debug)]
-pub struct BucketFindings {
-    warnings: Vec<Warning>,
-    advice: Vec<String>,
-}
-
-impl BucketFindings {
-    /// Adds the lines to a status.
-    ///
-    /// Public: it is a pure function.
-    pub fn add_to(self, status: &mut ClusterStatus) {
-        status.warnings.extend(self.warnings);
-        status.advice.extend(self.advice);
-    }
-}
 
 /// Examines all buckets. It skips a part that is silent for `wait`, as the status reports that.
 ///

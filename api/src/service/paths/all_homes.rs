@@ -6,10 +6,10 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{DatasourceId, RecordId};
 
-use super::place::home_name;
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::limits;
+use crate::ports::home_name;
 use crate::request::context::RequestContext;
 use crate::service::{Service, id_bytes};
 

@@ -182,8 +182,9 @@ mod tests {
 
     use super::below_root;
     use crate::auth::authenticator::SignedIn;
+    use crate::ports::home_name;
+    use crate::service::paths::place::Place;
     use crate::service::paths::place::tests::workspace;
-    use crate::service::paths::place::{Place, home_name};
 
     fn names(text: &str) -> Vec<String> {
         text.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect()

@@ -23,20 +23,12 @@ pub(crate) use self::routing::is_in_closed_home;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Subject, is_write};
 use crate::error_code::{ErrorCode, Failure};
+use crate::ports::home_name;
 use crate::service::paths::instant;
 use crate::service::paths::user_path::UserPath;
 
 /// The name of the folder that receives deleted entries.
 pub const RECYCLE_BIN: &str = "recycle_bin";
-
-/// Returns the name of a user's home folder in a workspace with per-user folders. The name is the
-/// user's id, because a login can be reassigned.
-///
-/// Public: it grants no access.
-#[must_use]
-pub fn home_name(user: RecordId) -> String {
-    user.to_string()
-}
 
 /// Returns the failure of a request whose home is closed for a move.
 pub(crate) fn moving_home() -> Failure {
@@ -486,7 +478,7 @@ pub(crate) mod tests {
     #[test]
     fn a_home_folder_is_named_after_the_user_id() {
         let place = place(true, "files/a");
-        let home = super::home_name(SignedIn::operator().identity().user);
+        let home = crate::ports::home_name(SignedIn::operator().identity().user);
         assert_eq!(place.entry().names, [home.as_str(), "a"]);
         assert_eq!((place.root().names, place.root_depth()), (vec![home], 1));
         assert!(place.home().is_some());

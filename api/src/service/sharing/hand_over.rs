@@ -35,10 +35,10 @@ use super::{bad, forbidden};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::ports::home_name;
 use crate::service::cluster::freeze::refuse_frozen;
 use crate::service::desktops::hashed_ids::HashedIds;
 use crate::service::jobs::HomeMove;
-use crate::service::paths::place::home_name;
 use crate::service::people::identity::{UserChange, by_login, record_id};
 use crate::service::{Service, id_bytes, required};
 

@@ -17,7 +17,7 @@ use skep_placement::ids::{DatasourceId, EntryId};
 use super::roots;
 use super::sweep::gives_access;
 use crate::error_code::Failure;
-use crate::service::paths::place::home_name;
+use crate::ports::home_name;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::{Service, id_bytes};

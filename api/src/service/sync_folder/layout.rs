@@ -28,9 +28,9 @@ use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Account, Authorized, ChangeAccount};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::ports::home_name;
 use crate::service::desktops::workspaces::mark_overlaps;
 use crate::service::id_bytes;
-use crate::service::paths::place::home_name;
 use crate::service::people::identity::{by_login, record_id};
 
 /// The number of times that a request plans again because another one has changed the record.

@@ -10,11 +10,12 @@ use futures_util::future::BoxFuture;
 use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::converter::ConverterTask;
 use skep_api::error_code::{ErrorCode, Failure};
+use skep_api::node_port::NodePort;
 use skep_api::ports::outside::OutsideOutages;
 use skep_api::ports::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::protocols::ProtocolMeters;
 use skep_api::ports::{
-    ByteStream, ClusterAction, ClusterStatus, NodePort, NodeStatus, PreparedAction, Readiness,
+    ByteStream, ClusterAction, ClusterStatus, NodeStatus, PreparedAction, Readiness,
 };
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::NodeId;

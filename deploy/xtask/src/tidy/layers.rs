@@ -12,6 +12,7 @@ const LAYERS: [&[&str]; 6] = [
         "error_code",
         "limits",
         "metrics",
+        "node_port",
         "outside_tls",
         "ports",
         "qr",

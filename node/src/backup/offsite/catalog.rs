@@ -28,7 +28,7 @@ use super::pack::{self, Pack, PackedBlob};
 use super::scratch::ScratchFolder;
 use super::target::{BackupTarget, DAMAGED, PACKS};
 use super::work_meter::WorkMeter;
-use crate::admin_rpc::wire::BackupPage;
+use crate::admin_wire::BackupPage;
 
 /// Maps the name of a pack to its [`Pack`].
 const BY_PACK: Family = Family::Meta;

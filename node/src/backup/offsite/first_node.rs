@@ -26,7 +26,7 @@ use super::key_change::KeyChange;
 use super::manifest::BackupManifest;
 use super::pages::{decode, is_of_kind};
 use super::work_meter::WorkMeter;
-use crate::admin_rpc::wire::BackupPage;
+use crate::admin_wire::BackupPage;
 use crate::backup::folder::{BackedUpGroup, Backup};
 use crate::backup::prepare::{MARK, cluster_map, lock_unused, prepare};
 use crate::backup::restore::StagedRestore;

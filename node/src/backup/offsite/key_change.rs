@@ -19,7 +19,7 @@ use skep_placement::ids::{ClusterId, RecordId};
 use time::OffsetDateTime;
 
 use super::pages::{decode, is_of_kind};
-use crate::admin_rpc::wire::BackupPage;
+use crate::admin_wire::BackupPage;
 use crate::backup::BackupError;
 use crate::clock::System;
 use crate::master_key::{MasterKey, SealPurpose};

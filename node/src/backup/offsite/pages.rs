@@ -9,7 +9,7 @@ use skep_metadata::wire::meta::v1::ChunkRecord;
 use skep_placement::chunk::hash;
 
 use super::limits::{PAGE_BYTES_MAX, PAGE_BYTES_MEAN};
-use crate::admin_rpc::wire::{BackupPage, BackupRow};
+use crate::admin_wire::{BackupPage, BackupRow};
 
 /// The page that is being filled.
 #[derive(Default)]

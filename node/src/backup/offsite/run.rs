@@ -18,7 +18,7 @@ use super::manifest::{BackupManifest, BackupNumber, BackupSummary, ManifestGroup
 use super::pack::PackWriter;
 use super::pages::{self, PageCutter};
 use super::work_meter::WorkMeter;
-use crate::admin_rpc::wire::BackupPage;
+use crate::admin_wire::BackupPage;
 use crate::backup::folder::{BackedUpGroup, Backup};
 use crate::chunk_io::{instance_id, instance_record};
 use crate::encryption::AtRest;

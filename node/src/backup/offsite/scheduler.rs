@@ -25,13 +25,14 @@ use super::credentials::{BucketCredentials, PREFIX};
 use super::key::BackupKey;
 use super::limits::SILENT_RUN_WAIT;
 use super::location::TargetLocation;
-use super::status;
 use super::target::{BACKUPS, LOCKS, PACKS};
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
+use crate::clock::cluster_now;
 use crate::cluster_actions::ClusterActions;
 use crate::config::Config;
 use crate::converter::own_binary;
 use crate::master_key::MasterKey;
+use crate::status::backup;
 use crate::writable::{UnwritableFolder, check_writable};
 
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -59,7 +60,7 @@ impl BackupScheduler {
     pub(crate) async fn run(self, stop: CancellationToken) {
         let metadata = &self.actions.metadata;
         loop {
-            status::export(&status::current(metadata, &metadata.system_stale()));
+            backup::export(&backup::current(metadata, &metadata.system_stale()));
             if stop.run_until_cancelled(self.round()).await.is_none() {
                 return;
             }
@@ -103,7 +104,7 @@ impl BackupScheduler {
 
     /// Ends the lease of a run that has made no backup.
     async fn record_end(&self, target: String, error: String) {
-        let ended_at = status::now(&self.actions.metadata);
+        let ended_at = cluster_now(&self.actions.metadata);
         let end = EndBackup { target, made_at: 0, error, ended_at };
         if let Err(error) = self.actions.propose(backup_command::What::End(end).into()).await {
             tracing::info!(%error, "cannot record the end of the backup");
@@ -112,14 +113,14 @@ impl BackupScheduler {
 
     fn due(&self, view: &SystemView) -> Option<BackupSchedule> {
         let metadata = &self.actions.metadata;
-        let record = status::current(metadata, view);
+        let record = backup::current(metadata, view);
         let schedule = record.schedule?;
-        let now = status::now(metadata);
+        let now = cluster_now(metadata);
         // After a wrong clock, the lease of a run that has died can last for days.
         let lease = record.running.get(&schedule.target);
         let is_idle =
-            lease.is_none_or(|it| status::is_beyond(it.held_until, BACKUP_LEASE_SECONDS, now));
-        let is_misdated = status::is_misdated(&schedule, now);
+            lease.is_none_or(|it| backup::is_beyond(it.held_until, BACKUP_LEASE_SECONDS, now));
+        let is_misdated = backup::is_misdated(&schedule, now);
         (is_idle && (schedule.due_at <= now || is_misdated)).then_some(schedule)
     }
 
@@ -127,7 +128,7 @@ impl BackupScheduler {
     async fn is_current(&self, schedule: &BackupSchedule) -> bool {
         let metadata = &self.actions.metadata;
         let view = metadata.system(Instant::now() + BACKGROUND_DEADLINE).await;
-        view.is_ok_and(|view| status::current(metadata, &view).schedule.as_ref() == Some(schedule))
+        view.is_ok_and(|view| backup::current(metadata, &view).schedule.as_ref() == Some(schedule))
     }
 
     async fn back_up(&self, schedule: &BackupSchedule) -> io::Result<ScheduledRunEnd> {
@@ -150,7 +151,7 @@ impl BackupScheduler {
         let metadata = &self.actions.metadata;
         loop {
             sleep(INTERVAL).await;
-            let current = status::current(metadata, &metadata.system_stale()).schedule;
+            let current = backup::current(metadata, &metadata.system_stale()).schedule;
             if !current.is_some_and(|current| is_same_run(&self.key, begun, &current)) {
                 return;
             }
@@ -163,7 +164,7 @@ impl BackupScheduler {
         let mut seen_at = Instant::now();
         while seen_at.elapsed() < SILENT_RUN_WAIT {
             sleep(INTERVAL).await;
-            if status::current(metadata, &metadata.system_stale()).running.contains_key(target) {
+            if backup::current(metadata, &metadata.system_stale()).running.contains_key(target) {
                 seen_at = Instant::now();
             }
         }

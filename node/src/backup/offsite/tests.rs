@@ -18,7 +18,7 @@ use super::manifest::{BackupNumber, BackupSummary, ListedBackup};
 use super::pages::PageCutter;
 use super::plain_file::child_path;
 use super::retention::BackupRetention;
-use crate::admin_rpc::wire::{BackupPage, BackupRow};
+use crate::admin_wire::{BackupPage, BackupRow};
 use crate::master_key::MasterKey;
 
 fn key(byte: u8) -> BackupKey {

@@ -385,7 +385,7 @@ impl Rig {
 
     /// Commits written content as a file.
     pub(super) async fn commit(&self, written: Written) -> Result<Proposed, ProposeError> {
-        timeout(LIMIT, written.commit(put_file(), Instant::now() + LIMIT))
+        timeout(LIMIT, written.content.commit(put_file().into(), Instant::now() + LIMIT))
             .await
             .expect("the commit finishes")
     }

@@ -9,8 +9,8 @@ use skep_metadata::wire::meta::v1::{BackupCommand, PlacedChunk, backup_command};
 use skep_placement::ids::GroupId;
 use skep_raft::workers::WorkerName;
 
-use crate::admin_rpc::wire::offsite_request::What;
-use crate::admin_rpc::wire::{OffsiteRequest, PlanBackupRequest};
+use crate::admin_wire::offsite_request::What;
+use crate::admin_wire::{OffsiteRequest, PlanBackupRequest};
 use crate::backup::offsite::run::ChunkSupply;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;

@@ -11,7 +11,7 @@ use super::access::TargetOptions;
 use super::calls::{BackupCalls, command};
 use super::destination::{Creation, Destination, SHEET_NOTE};
 use super::download_with_retries;
-use crate::admin_rpc::wire::OffsiteRequest;
+use crate::admin_wire::OffsiteRequest;
 use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::lock::{LockHolder, TargetLock};

@@ -9,7 +9,7 @@ use super::access::TargetOptions;
 use super::calls::{BackupCalls, command};
 use super::destination::{Creation, Destination, SHEET_NOTE};
 use super::{cluster_time, status};
-use crate::admin_rpc::wire::PlanBackupRequest;
+use crate::admin_wire::PlanBackupRequest;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::nearness::NearTarget;
 use crate::cli::client::Admin;

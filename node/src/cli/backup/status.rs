@@ -7,10 +7,10 @@ use serde_json::Value;
 use skep_api::ports::BackupStatus;
 
 use super::display::{describe, moment};
-use crate::backup::offsite::writer::WRITER_REMOVED;
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::{amount, output, status};
+use crate::status::backup_writer::WRITER_REMOVED;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::rest::{RestTarget, encoded, items};
 use super::table::{Column, text};
-use crate::admin_rpc::wire::DeleteUserRequest;
+use crate::admin_wire::DeleteUserRequest;
 use crate::cli::errors::CliError;
 use crate::cli::output;
 

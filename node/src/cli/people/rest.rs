@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::table::{self, Column};
-use crate::admin_rpc::wire::CallRestRequest;
+use crate::admin_wire::CallRestRequest;
 use crate::cli::client::{CALL_TIMEOUT, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::output;

@@ -20,12 +20,13 @@ use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Action, Authorized};
 use crate::error_code::{ErrorCode, Failure};
+use crate::ports::home_name;
 use crate::service::id_bytes;
 use crate::service::jobs::unrestricted::Unrestricted;
 use crate::service::jobs::{
     JobKind, JobState, TransferParameters, failure_of, has_ended, job_id, job_name, leftovers,
 };
-use crate::service::paths::place::{Place, home_name};
+use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 use super::freed_paths::FreedPaths;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::ports::home_name;
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::transfer::duplicates::by_id;
@@ -31,7 +32,6 @@ use crate::service::jobs::transfer::staged_copy::staged_root;
 use crate::service::jobs::unrestricted::Unrestricted;
 use crate::service::jobs::worker::cluster_context;
 use crate::service::jobs::{HomeMove, TransferParameters, job_id, recoveries};
-use crate::service::paths::place::home_name;
 use crate::service::{Service, command_of, id_bytes};
 
 /// The move of one home by one job.

@@ -14,7 +14,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{ClusterId, RecordId, Stamp};
 
-use crate::admin_rpc::wire::{BackupPage, BackupRow};
+use crate::admin_wire::{BackupPage, BackupRow};
 use crate::backup::offsite::key_change::KeyChange;
 use crate::backup::offsite::pages::decode;
 use crate::master_key::{MasterKey, SealPurpose};

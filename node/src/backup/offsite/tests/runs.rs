@@ -14,7 +14,7 @@ use skep_placement::chunk::ChunkChecksum;
 use skep_placement::ids::{ChunkId, ClusterId, GroupId, InstanceId};
 use tempfile::TempDir;
 
-use crate::admin_rpc::wire::{BackupPage, BackupRow};
+use crate::admin_wire::{BackupPage, BackupRow};
 use crate::backup::folder::BackedUpGroup;
 use crate::backup::offsite::catalog::{Catalog, is_chunk};
 use crate::backup::offsite::credentials::BucketCredentials;

@@ -4,7 +4,7 @@
 use tokio::time::{Instant, sleep};
 
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
+use crate::ports::limits;
 
 /// The retries of one read of the metadata.
 #[derive(Debug, Default)]

@@ -15,14 +15,14 @@ pub(crate) fn removal_warning(view: &SystemView, node: NodeId) -> Option<String>
     (schedule.node == node.0).then(|| format!("; {}", leaving_warning(&schedule)))
 }
 
-pub(super) fn is_removed(view: &SystemView, schedule: &BackupSchedule) -> bool {
+pub(crate) fn is_removed(view: &SystemView, schedule: &BackupSchedule) -> bool {
     matches!(view.node(NodeId(schedule.node)), Ok(Some(node)) if node.state() == NodeState::Removed)
 }
 
-pub(super) fn is_leaving(view: &SystemView, schedule: &BackupSchedule) -> bool {
+pub(crate) fn is_leaving(view: &SystemView, schedule: &BackupSchedule) -> bool {
     matches!(view.node(NodeId(schedule.node)), Ok(Some(node)) if node.leaving_since != 0)
 }
 
-pub(super) fn leaving_warning(schedule: &BackupSchedule) -> Warning {
+pub(crate) fn leaving_warning(schedule: &BackupSchedule) -> Warning {
     Warning::backup_node_leaving(&schedule.target, schedule.node)
 }

@@ -11,8 +11,9 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{BackupRecord, BackupSchedule};
 use skep_raft::handle::Metadata;
 
-use super::writer::{self, WRITER_REMOVED};
-use crate::clock::System;
+use super::backup_writer;
+use super::backup_writer::WRITER_REMOVED;
+use crate::clock::cluster_now;
 
 /// The time of the last good backup.
 const BACKUP_LAST_SUCCESS: &str = "skep_backup_last_success_timestamp_seconds";
@@ -28,23 +29,18 @@ pub(crate) fn describe() {
     );
 }
 
-pub(super) fn export(record: &BackupRecord) {
+pub(crate) fn export(record: &BackupRecord) {
     let since_epoch = Duration::from_secs(record.last_success_at / SECOND_MICROS);
     gauge!(BACKUP_LAST_SUCCESS).set(since_epoch.as_secs_f64());
 }
 
-/// Returns the cluster's time in microseconds.
-pub(crate) fn now(metadata: &Metadata) -> u64 {
-    metadata.cluster_time().unwrap_or_else(|| System.now_micros())
-}
-
 /// Returns true if a time is clearly more than `wait_seconds` away.
-pub(super) fn is_beyond(at: u64, wait_seconds: u64, now: u64) -> bool {
+pub(crate) fn is_beyond(at: u64, wait_seconds: u64, now: u64) -> bool {
     at.saturating_sub(now) / SECOND_MICROS > wait_seconds.saturating_add(BACKUP_LEASE_SECONDS)
 }
 
 /// Returns true if only a clock that was ahead can have put the next run so far off.
-pub(super) fn is_misdated(schedule: &BackupSchedule, now: u64) -> bool {
+pub(crate) fn is_misdated(schedule: &BackupSchedule, now: u64) -> bool {
     let is_first = schedule.due_at == schedule.first_at;
     let wait = if is_first { BACKUP_FIRST_WAIT_SECONDS_MAX } else { schedule.every_seconds };
     is_beyond(schedule.due_at, wait, now)
@@ -52,9 +48,9 @@ pub(super) fn is_misdated(schedule: &BackupSchedule, now: u64) -> bool {
 
 /// Returns the record without the runs whose leases have lapsed, and without a success in the
 /// future, which would silence the alert for missing backups.
-pub(super) fn current(metadata: &Metadata, view: &SystemView) -> BackupRecord {
+pub(crate) fn current(metadata: &Metadata, view: &SystemView) -> BackupRecord {
     let stored = view.cluster().ok().flatten().and_then(|cluster| cluster.backup);
-    let (mut record, now) = (*stored.unwrap_or_default(), now(metadata));
+    let (mut record, now) = (*stored.unwrap_or_default(), cluster_now(metadata));
     record.running.retain(|_, run| run.held_until > now);
     if is_beyond(record.last_success_at, 0, now) {
         record.last_success_at = 0;
@@ -67,11 +63,6 @@ pub(crate) fn is_scheduled(metadata: &Metadata) -> bool {
     current(metadata, &metadata.system_stale()).schedule.is_some()
 }
 
-/// Returns true if a run may still read the shards that its snapshots name.
-pub(crate) fn is_running(metadata: &Metadata) -> bool {
-    !current(metadata, &metadata.system_stale()).running.is_empty()
-}
-
 /// Adds the backups and their warnings to the status.
 pub(crate) fn add_to(status: &mut ClusterStatus, metadata: &Metadata) {
     let view = metadata.system_stale();
@@ -79,19 +70,21 @@ pub(crate) fn add_to(status: &mut ClusterStatus, metadata: &Metadata) {
     if record.awaits_contents {
         status.warnings.insert(0, Warning::restore_unfinished());
     }
-    if let Some(schedule) = record.schedule.as_mut().filter(|it| writer::is_removed(&view, it)) {
+    if let Some(schedule) =
+        record.schedule.as_mut().filter(|it| backup_writer::is_removed(&view, it))
+    {
         WRITER_REMOVED.clone_into(&mut schedule.last_error);
         status.warnings.push(Warning::backups_stopped(&schedule.target, WRITER_REMOVED));
     } else if let Some(schedule) = &record.schedule {
-        if writer::is_leaving(&view, schedule) {
-            status.warnings.push(writer::leaving_warning(schedule));
+        if backup_writer::is_leaving(&view, schedule) {
+            status.warnings.push(backup_writer::leaving_warning(schedule));
         }
         let (target, error) = (&schedule.target, &schedule.last_error);
         let is_late =
-            schedule.due_at.saturating_add(OVERDUE_SECONDS * SECOND_MICROS) < now(metadata);
+            schedule.due_at.saturating_add(OVERDUE_SECONDS * SECOND_MICROS) < cluster_now(metadata);
         if !error.is_empty() {
             status.warnings.push(Warning::backup_failed(target, error));
-        } else if is_misdated(schedule, now(metadata)) {
+        } else if is_misdated(schedule, cluster_now(metadata)) {
             status.warnings.push(Warning::backup_postponed(target));
         } else if is_late && !record.running.contains_key(target) {
             status.warnings.push(Warning::backup_overdue(target));
