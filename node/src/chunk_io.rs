@@ -12,40 +12,15 @@
 //! - Memory use stays within the budget ([`memory`]).
 //! - An instance that a record may reference is never deleted ([`owned_instances`]).
 
-mod chunk_reader;
-mod chunk_store;
-mod content_pin;
-mod content_reader;
-mod content_writer;
-mod device_room;
-mod durability_check;
-pub(crate) mod encoded;
-mod file_hashes;
 mod groups;
-mod horizons;
-mod instance_ids;
 pub mod limits;
-pub(crate) mod md5_check;
-mod md5_lanes;
 mod memory;
 pub mod metrics;
-mod open_upload;
-mod owned_instances;
-mod range_read;
-mod read_times;
-mod repair_memory;
-mod repair_room;
-mod repairer;
-mod rescue;
-mod scrubber;
-mod shard_confirmation;
-mod shard_search;
-mod tail_check;
+mod read;
+mod repair;
 #[cfg(test)]
 mod tests;
-mod unnamed_content;
-mod upload_check;
-mod whole_chunk;
+mod write;
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -60,16 +35,16 @@ use tokio_util::task::TaskTracker;
 use crate::chunk_rpc::ShardTransport;
 use crate::cluster_map::ClusterMaps;
 use crate::device_health::DeviceHealth;
-use instance_ids::InstanceIds;
+use write::instance_ids::InstanceIds;
 
-pub use chunk_reader::{ChunkReadError, ChunkSource};
-pub use chunk_store::StoreError;
 pub use groups::Groups;
-pub use instance_ids::NotRegistered;
-pub(crate) use repair_room::LACKS_ROOM;
-pub use repairer::{RepairError, Repaired};
-pub(crate) use scrubber::{DeviceTurns, ShardFindings};
-pub use tail_check::{TailCheck, TailReport};
+pub use read::chunk_reader::{ChunkReadError, ChunkSource};
+pub(crate) use repair::repair_room::LACKS_ROOM;
+pub use repair::repairer::{RepairError, Repaired};
+pub(crate) use repair::scrubber::{DeviceTurns, ShardFindings};
+pub use repair::tail_check::{TailCheck, TailReport};
+pub use write::chunk_store::StoreError;
+pub use write::instance_ids::NotRegistered;
 
 /// A report of damaged or missing shards, for the repair queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,21 +67,21 @@ pub struct Damage {
 struct ChunkIoContext {
     node: NodeId,
     ids: InstanceIds,
-    horizons: horizons::Horizons,
+    horizons: write::horizons::Horizons,
     maps: ClusterMaps,
     health: DeviceHealth,
     transport: Arc<dyn ShardTransport>,
     metadata: Arc<dyn Groups>,
     memory: memory::Memory,
-    md5_lanes: Arc<md5_lanes::Md5Lanes>,
+    md5_lanes: Arc<write::md5_lanes::Md5Lanes>,
     /// Tasks for late shards and deletions, joined at shutdown.
     background: TaskTracker,
     damages: mpsc::Sender<Damage>,
     times: Times,
-    read_times: read_times::ReadTimes,
+    read_times: read::read_times::ReadTimes,
     /// Allows only one search for wrong shards (valid checksums, but the wrong bytes) at a time.
     searches: tokio::sync::Mutex<()>,
-    repairs: repair_memory::RepairMemory,
+    repairs: repair::repair_memory::RepairMemory,
     /// Allows only one re-encoding at a time to borrow from a device's last room for uploads.
     borrowing: tokio::sync::Mutex<()>,
 }
@@ -210,20 +185,20 @@ impl Chunks {
         let shared = ChunkIoContext {
             node: options.node,
             ids: InstanceIds::new(options.node, options.boot, options.counter_start),
-            horizons: horizons::Horizons::default(),
+            horizons: write::horizons::Horizons::default(),
             maps: options.maps,
             health: options.health,
             transport: options.transport,
             metadata: options.metadata,
             memory: memory::Memory::new(options.budget_bytes, options.times.unread_max),
-            md5_lanes: md5_lanes::Md5Lanes::new(cores),
+            md5_lanes: write::md5_lanes::Md5Lanes::new(cores),
             background: TaskTracker::new(),
             damages: options.damages,
             times: options.times,
-            read_times: read_times::ReadTimes::new(options.times.hedge_after),
+            read_times: read::read_times::ReadTimes::new(options.times.hedge_after),
             searches: tokio::sync::Mutex::default(),
             borrowing: tokio::sync::Mutex::default(),
-            repairs: repair_memory::RepairMemory::new(options.budget_bytes),
+            repairs: repair::repair_memory::RepairMemory::new(options.budget_bytes),
         };
         Self { shared: Arc::new(shared) }
     }
@@ -284,11 +259,15 @@ impl ChunkIo for Chunks {
         request: ContentWriteRequest,
         body: ByteStream,
     ) -> BoxFuture<'a, Result<Written, WriteError>> {
-        Box::pin(content_writer::write(Arc::clone(&self.shared), request, body))
+        Box::pin(write::content_writer::write(Arc::clone(&self.shared), request, body))
     }
 
     fn room_bytes(&self, datasource: DatasourceId) -> Option<u64> {
-        device_room::of_datasource(&self.shared.maps.current(), &self.shared.health, datasource)
+        write::device_room::of_datasource(
+            &self.shared.maps.current(),
+            &self.shared.health,
+            datasource,
+        )
     }
 
     fn check_upload(
@@ -296,11 +275,11 @@ impl ChunkIo for Chunks {
         datasource: DatasourceId,
         upload: u64,
     ) -> BoxFuture<'_, Result<(), WriteError>> {
-        Box::pin(upload_check::check(&self.shared, datasource, upload))
+        Box::pin(write::upload_check::check(&self.shared, datasource, upload))
     }
 
     fn read(&self, request: ReadRequest) -> ByteStream {
-        content_reader::read(Arc::clone(&self.shared), request)
+        read::content_reader::read(Arc::clone(&self.shared), request)
     }
 }
 

@@ -4,46 +4,21 @@ mod action;
 mod amount;
 mod backup;
 mod client;
+mod cluster;
 mod completions;
-mod config_file;
 mod consent;
 mod convert;
-mod datasource;
-mod debug;
-mod dev;
-mod device;
 mod errors;
-mod first_format;
-mod init;
-mod join;
-mod key;
+mod files;
 mod man;
-mod node;
-mod node_change;
-mod ok_to_stop;
 mod output;
+mod outside;
 mod people;
-mod plan;
-mod progress;
-mod purge;
-mod raft;
-mod ready;
-mod rebalance;
-mod recover;
-mod restore;
-mod restore_cluster;
-mod roll_call;
-mod s3_key;
-mod scrub;
+mod rest;
+mod setup;
 mod status;
-mod token;
-mod undo;
-mod unreadable;
-mod upgrade;
-mod user;
+mod table;
 mod version;
-mod worker;
-mod workspace;
 
 use std::process::ExitCode;
 
@@ -87,22 +62,22 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    Node(node::NodeArguments),
-    Init(init::InitArguments),
-    Join(join::JoinArguments),
-    JoinToken(join::JoinTokenArguments),
+    Node(setup::node::NodeArguments),
+    Init(setup::init::InitArguments),
+    Join(setup::join::JoinArguments),
+    JoinToken(setup::join::JoinTokenArguments),
     Status(status::StatusArguments),
-    Progress(progress::ProgressArguments),
-    Plan(plan::PlanArguments),
-    Rebalance(rebalance::RebalanceArguments),
-    Worker(worker::WorkerArguments),
-    Raft(raft::RaftArguments),
-    Scrub(scrub::ScrubArguments),
-    Unreadable(unreadable::UnreadableArguments),
-    Device(device::DeviceArguments),
-    Datasource(datasource::DatasourceArguments),
-    Workspace(workspace::WorkspaceArguments),
-    User(user::UserArguments),
+    Progress(cluster::progress::ProgressArguments),
+    Plan(cluster::plan::PlanArguments),
+    Rebalance(cluster::rebalance::RebalanceArguments),
+    Worker(cluster::worker::WorkerArguments),
+    Raft(cluster::raft::RaftArguments),
+    Scrub(cluster::scrub::ScrubArguments),
+    Unreadable(files::unreadable::UnreadableArguments),
+    Device(cluster::device::DeviceArguments),
+    Datasource(cluster::datasource::DatasourceArguments),
+    Workspace(files::workspace::WorkspaceArguments),
+    User(people::user::UserArguments),
     Group(people::group::GroupArguments),
     Role(people::role::RoleArguments),
     Team(people::role::TeamArguments),
@@ -111,27 +86,27 @@ enum Command {
     Link(people::link::LinkArguments),
     Policy(people::policy::PolicyArguments),
     Audit(people::audit::AuditArguments),
-    Scan(people::scan::ScanArguments),
-    Webhook(people::webhook::WebhookArguments),
-    Office(people::office::OfficeArguments),
-    Token(token::TokenArguments),
-    Purge(purge::PurgeArguments),
-    S3Key(s3_key::S3KeyArguments),
-    Restore(restore::RestoreArguments),
-    Undo(undo::UndoArguments),
-    Recover(recover::RecoverArguments),
-    Upgrade(upgrade::UpgradeArguments),
+    Scan(outside::scan::ScanArguments),
+    Webhook(outside::webhook::WebhookArguments),
+    Office(outside::office::OfficeArguments),
+    Token(people::token::TokenArguments),
+    Purge(files::purge::PurgeArguments),
+    S3Key(people::s3_key::S3KeyArguments),
+    Restore(files::restore::RestoreArguments),
+    Undo(files::undo::UndoArguments),
+    Recover(cluster::recover::RecoverArguments),
+    Upgrade(cluster::upgrade::UpgradeArguments),
     Backup(backup::BackupArguments),
-    RestoreCluster(restore_cluster::RestoreClusterArguments),
-    Debug(debug::DebugArguments),
-    Key(key::KeyArguments),
-    Config(config_file::ConfigArguments),
-    Dev(dev::DevArguments),
+    RestoreCluster(setup::restore_cluster::RestoreClusterArguments),
+    Debug(cluster::debug::DebugArguments),
+    Key(setup::key::KeyArguments),
+    Config(setup::config_file::ConfigArguments),
+    Dev(setup::dev::DevArguments),
     Completions(completions::CompletionsArguments),
     Man(man::ManArguments),
     Version(version::VersionArguments),
     Convert(convert::ConvertArguments),
-    RollCall(roll_call::RollCallArguments),
+    RollCall(setup::roll_call::RollCallArguments),
 }
 
 /// The arguments that select a node's configuration.
@@ -192,22 +167,22 @@ pub fn run() -> ExitCode {
 
 fn dispatch(command: Command) -> Result<(), CliError> {
     match command {
-        Command::Node(arguments) => node::run(&arguments),
-        Command::Init(arguments) => init::run(&arguments),
-        Command::Join(arguments) => join::run(&arguments),
-        Command::JoinToken(arguments) => join::run_token(&arguments),
+        Command::Node(arguments) => setup::node::run(&arguments),
+        Command::Init(arguments) => setup::init::run(&arguments),
+        Command::Join(arguments) => setup::join::run(&arguments),
+        Command::JoinToken(arguments) => setup::join::run_token(&arguments),
         Command::Status(arguments) => status::run(&arguments),
-        Command::Progress(arguments) => progress::run(&arguments),
-        Command::Plan(arguments) => plan::run(&arguments),
-        Command::Rebalance(arguments) => rebalance::run(&arguments),
-        Command::Raft(arguments) => raft::run(arguments),
-        Command::Scrub(arguments) => scrub::run(&arguments),
-        Command::Unreadable(arguments) => unreadable::run(&arguments),
-        Command::Worker(arguments) => worker::run(&arguments),
-        Command::Device(arguments) => device::run(&arguments),
-        Command::Datasource(arguments) => datasource::run(&arguments),
-        Command::Workspace(arguments) => workspace::run(&arguments),
-        Command::User(arguments) => user::run(&arguments),
+        Command::Progress(arguments) => cluster::progress::run(&arguments),
+        Command::Plan(arguments) => cluster::plan::run(&arguments),
+        Command::Rebalance(arguments) => cluster::rebalance::run(&arguments),
+        Command::Raft(arguments) => cluster::raft::run(arguments),
+        Command::Scrub(arguments) => cluster::scrub::run(&arguments),
+        Command::Unreadable(arguments) => files::unreadable::run(&arguments),
+        Command::Worker(arguments) => cluster::worker::run(&arguments),
+        Command::Device(arguments) => cluster::device::run(&arguments),
+        Command::Datasource(arguments) => cluster::datasource::run(&arguments),
+        Command::Workspace(arguments) => files::workspace::run(&arguments),
+        Command::User(arguments) => people::user::run(&arguments),
         Command::Group(arguments) => people::group::run(&arguments),
         Command::Role(arguments) => people::role::run_role(&arguments),
         Command::Team(arguments) => people::role::run_team(&arguments),
@@ -216,27 +191,27 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Link(arguments) => people::link::run(&arguments),
         Command::Policy(arguments) => people::policy::run(&arguments),
         Command::Audit(arguments) => people::audit::run(&arguments),
-        Command::Webhook(arguments) => people::webhook::run(&arguments),
-        Command::Office(arguments) => people::office::run(&arguments),
-        Command::Token(arguments) => token::run(&arguments),
-        Command::Purge(arguments) => purge::run(&arguments),
-        Command::S3Key(arguments) => s3_key::run(&arguments),
-        Command::Restore(arguments) => restore::run(&arguments),
-        Command::Scan(arguments) => people::scan::run(arguments),
-        Command::Undo(arguments) => undo::run(&arguments),
-        Command::Recover(arguments) => recover::run(&arguments),
-        Command::Upgrade(arguments) => upgrade::run(&arguments),
+        Command::Webhook(arguments) => outside::webhook::run(&arguments),
+        Command::Office(arguments) => outside::office::run(&arguments),
+        Command::Token(arguments) => people::token::run(&arguments),
+        Command::Purge(arguments) => files::purge::run(&arguments),
+        Command::S3Key(arguments) => people::s3_key::run(&arguments),
+        Command::Restore(arguments) => files::restore::run(&arguments),
+        Command::Scan(arguments) => outside::scan::run(arguments),
+        Command::Undo(arguments) => files::undo::run(&arguments),
+        Command::Recover(arguments) => cluster::recover::run(&arguments),
+        Command::Upgrade(arguments) => cluster::upgrade::run(&arguments),
         Command::Backup(arguments) => backup::run(&arguments),
-        Command::RestoreCluster(arguments) => restore_cluster::run(&arguments),
-        Command::Debug(arguments) => debug::run(&arguments),
-        Command::Key(arguments) => key::run(&arguments),
-        Command::Config(arguments) => config_file::run(&arguments),
-        Command::Dev(arguments) => dev::run(&arguments),
+        Command::RestoreCluster(arguments) => setup::restore_cluster::run(&arguments),
+        Command::Debug(arguments) => cluster::debug::run(&arguments),
+        Command::Key(arguments) => setup::key::run(&arguments),
+        Command::Config(arguments) => setup::config_file::run(&arguments),
+        Command::Dev(arguments) => setup::dev::run(&arguments),
         Command::Completions(arguments) => completions::run(&arguments),
         Command::Man(arguments) => man::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
         Command::Convert(arguments) => convert::run(&arguments),
-        Command::RollCall(arguments) => roll_call::run(&arguments),
+        Command::RollCall(arguments) => setup::roll_call::run(&arguments),
     }
 }
 

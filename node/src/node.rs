@@ -139,7 +139,7 @@ impl NodeBase {
         let master = MasterKey::load(&config.node.master_key_file)?;
         JoinSecret::load(config.rpc.join_secret_file.as_deref())
             .map_err(|error| NodeStartError::Refused(error.to_string()))?;
-        crate::chunk_io::md5_check::run()
+        crate::chunk_io::write::md5_check::run()
             .map_err(|error| NodeStartError::Refused(error.to_string()))?;
         make_room(&config);
         let folder = Arc::new(DataFolder::lock(&config.node.data_dir)?);

@@ -20,9 +20,9 @@ use super::FAILPOINTS;
 #[test]
 fn every_failpoint_is_listed_once() {
     let sources = [
-        include_str!("chunk_store.rs"),
-        include_str!("content_writer.rs"),
-        include_str!("repairer.rs"),
+        include_str!("write/chunk_store.rs"),
+        include_str!("write/content_writer.rs"),
+        include_str!("repair/repairer.rs"),
     ]
     .concat();
     assert_eq!(sources.matches("fail_point!(").count(), FAILPOINTS.len(), "none is missing");

@@ -9,8 +9,9 @@ use skep_api::ports::{ActionMode, ClusterAction};
 
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
-use super::{output, progress};
+use super::output;
 use crate::admin_wire::CallRestRequest;
+use crate::cli::cluster::progress;
 use crate::cluster_actions::UNFINISHED;
 
 /// The time for an action, which may include probing a node and checking all chunks.

@@ -4,7 +4,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::errors::CliError;
-use super::people::rest::RestTarget;
+use crate::cli::rest::RestTarget;
 
 /// The operator's answer to a change that cannot be undone.
 #[derive(Debug, Args)]

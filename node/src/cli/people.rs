@@ -10,14 +10,11 @@ pub(super) mod group;
 mod hand_over;
 pub(super) mod invite;
 pub(super) mod link;
-pub(super) mod office;
 pub(super) mod policy;
-pub(super) mod rest;
 pub(super) mod role;
-pub(super) mod scan;
-pub(super) mod spread_homes;
-mod table;
-pub(super) mod webhook;
+pub(super) mod s3_key;
+pub(super) mod token;
+pub(super) mod user;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -216,8 +216,8 @@ fn show(status: &Value) {
     show_groups(status);
     show_storage(status);
     show_jobs(status);
-    super::scrub::show(status);
-    super::worker::show(status);
+    crate::cli::cluster::scrub::show(status);
+    crate::cli::cluster::worker::show(status);
     let notes = ["advice", "warnings"].into_iter().filter_map(|name| status[name].as_array());
     notes.flatten().filter_map(Value::as_str).for_each(output::note);
 }

@@ -21,7 +21,7 @@ use super::old_records::{OldChunk, OldDatasource, OldManifestPart, require};
 use super::old_shards::{FoundChunk, OldDevice, WantedChunk, read_chunk};
 use super::output::Output;
 use super::rows::{NewRows, all};
-use crate::chunk_io::encoded::{Encoded, InstanceHeader};
+use crate::chunk_io::write::encoded::{Encoded, InstanceHeader};
 use crate::master_key::{MasterKey, SealPurpose};
 
 /// The chunks that are written at once, so that they share the syncs of a device.

@@ -15,7 +15,7 @@ use super::collecting::{collect, gateway};
 use super::local_group::{LocalGroup, put};
 use super::rig::{DATASOURCE, Rig, Settings, chunk_of, large, map};
 use crate::chunk_io::Repaired;
-use crate::chunk_io::repair_room::RepairRoom;
+use crate::chunk_io::repair::repair_room::RepairRoom;
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 use crate::cluster_map::ClusterMap;
 

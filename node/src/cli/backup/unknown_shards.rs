@@ -6,7 +6,7 @@ use skep_metadata::wire::meta::v1::{FreeUnknownShards, backup_command};
 
 use super::calls::{BackupCalls, command};
 use crate::cli::errors::CliError;
-use crate::cli::people::rest::RestTarget;
+use crate::cli::rest::RestTarget;
 use crate::cli::{output, status};
 use crate::status::verdict::rows;
 use crate::workers::sweep::unknown::PURGE_UNKNOWN;

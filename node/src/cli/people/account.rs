@@ -4,9 +4,10 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use super::hand_over::{self, HandOverChoice};
-use super::rest::{RestTarget, encoded, items};
-use super::table::{self, Column, each, moment, text};
 use crate::cli::errors::CliError;
+use crate::cli::rest::{RestTarget, encoded, items};
+use crate::cli::table;
+use crate::cli::table::{Column, each, moment, text};
 
 pub(super) const USER_COLUMNS: [Column; 5] = [
     ("login", "/Login", text),

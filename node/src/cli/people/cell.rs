@@ -3,12 +3,12 @@
 use clap::{Args, Subcommand};
 use serde_json::{Map, Value, json};
 
-use super::rest::{RestTarget, encoded};
 use super::role::RoleKind;
-use super::table::{Column, count, each, moment, text};
 use super::{access_end, group};
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
+use crate::cli::rest::{RestTarget, encoded};
+use crate::cli::table::{Column, count, each, moment, text};
 
 const AFTER_HELP: &str = "\
 A member is a login, the path of a user group such as /staff, or team:NAME.

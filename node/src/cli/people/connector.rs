@@ -8,11 +8,12 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use self::flags::ConnectorFlags;
-use super::rest::{RestTarget, encoded, items};
-use super::table::{self, Column, moment, text};
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::output;
+use crate::cli::rest::{RestTarget, encoded, items};
+use crate::cli::table;
+use crate::cli::table::{Column, moment, text};
 
 const HELP: &str = "\
 Examples:

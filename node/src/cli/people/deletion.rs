@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::rest::{RestTarget, encoded, items};
-use super::table::{Column, text};
 use crate::admin_wire::DeleteUserRequest;
 use crate::cli::errors::CliError;
 use crate::cli::output;
+use crate::cli::rest::{RestTarget, encoded, items};
+use crate::cli::table::{Column, text};
 
 const HOMES: &str = "/a/skep/ownerless-homes";
 const COLUMNS: [Column; 5] = [

@@ -4,10 +4,10 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::account::USER_COLUMNS;
-use super::rest::{RestTarget, encoded};
-use super::table::{Column, text};
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
+use crate::cli::rest::{RestTarget, encoded};
+use crate::cli::table::{Column, text};
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -3,11 +3,11 @@
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::rest::{RestTarget, encoded, items};
-use super::table::text;
 use crate::cli::consent::{self, Consent};
 use crate::cli::errors::CliError;
 use crate::cli::output;
+use crate::cli::rest::{RestTarget, encoded, items};
+use crate::cli::table::text;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct HandOverChoice {

@@ -6,10 +6,10 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::group;
-use super::rest::{RestTarget, encoded};
-use super::table::text;
 use crate::cli::errors::CliError;
 use crate::cli::output;
+use crate::cli::rest::{RestTarget, encoded};
+use crate::cli::table::text;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct InviteArguments {

@@ -6,11 +6,11 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::access_end;
-use super::rest::{RestTarget, items};
-use super::table::{Column, moment, text};
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
-use crate::cli::init::read_secret;
+use crate::cli::rest::{RestTarget, items};
+use crate::cli::setup::init::read_secret;
+use crate::cli::table::{Column, moment, text};
 
 const AFTER_HELP: &str = "\
 Examples:

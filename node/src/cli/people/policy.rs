@@ -7,9 +7,10 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use skep_convert::text::decode_file;
 
-use super::rest::{RestTarget, encoded, items};
-use super::table::{self, Column, count, text};
 use crate::cli::errors::CliError;
+use crate::cli::rest::{RestTarget, encoded, items};
+use crate::cli::table;
+use crate::cli::table::{Column, count, text};
 
 const AFTER_HELP: &str = "\
 No security policy applies to these commands, and they do not check whether a rule locks the

@@ -4,10 +4,10 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::account::USER_COLUMNS;
-use super::rest::RestTarget;
-use super::table::{Column, text};
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
+use crate::cli::rest::RestTarget;
+use crate::cli::table::{Column, text};
 use crate::clock::System;
 
 const ROLE_HELP: &str = "\

@@ -1,0 +1,153 @@
+//! `skep undo`: undoes what one person, credential or link has changed since a time.
+
+use bytes::Bytes;
+use clap::Args;
+use serde_json::{Value, json};
+use skep_api::service::jobs::parse_job_name;
+
+use super::restore::follow;
+use crate::cli::client::{Admin, TargetNode};
+use crate::cli::errors::CliError;
+use crate::cli::output;
+use crate::cli::rest::RestTarget;
+
+const AFTER_HELP: &str = "\
+In all workspaces, each entry returns to its state before the author's changes. What others have
+changed later stays, and is listed as a conflict. Nothing is deleted permanently. First revoke the
+token or disable the account, or its client may repeat the damage.
+
+The cluster does this as a job. Interrupting the command does not stop the job.
+
+Examples:
+  skep undo --by alice --since 2026-11-20T08:00:00Z --dry-run --config /etc/skep/skep.toml
+  skep undo --by alice --since 2026-11-20T08:00:00Z --config /etc/skep/skep.toml";
+
+/// Undoes what one person, credential or link has changed since a time.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct UndoArguments {
+    #[command(flatten)]
+    target: TargetNode,
+    /// The author. The account may be disabled; name a deleted one by id.
+    #[arg(long, value_name = "LOGIN", required_unless_present_any = ["link", "credential"])]
+    by: Option<String>,
+    /// Undoes the changes of this public link's visitors instead.
+    #[arg(long, value_name = "ID", conflicts_with_all = ["by", "credential"])]
+    link: Option<String>,
+    /// Undoes only the changes made with password, token:ID or session:ID, or those of undo:ID.
+    #[arg(long)]
+    credential: Option<String>,
+    /// Start of the period: RFC 3339 (2026-11-20T08:00:00Z) or Unix time in seconds.
+    #[arg(long, value_name = "TIME")]
+    since: String,
+    /// End of the period, such as that of a dry run. If omitted, it is now.
+    #[arg(long, value_name = "TIME")]
+    until: Option<String>,
+    /// Undoes only in this workspace or workspace/folder.
+    #[arg(long)]
+    path: Option<String>,
+    /// Moves the author's new entries to the recycle bin.
+    #[arg(long)]
+    recycle_new: bool,
+    /// Shows what would change without changing anything.
+    #[arg(long)]
+    dry_run: bool,
+    /// Allows new readers, such as those of cells and links that were created after that time.
+    #[arg(long)]
+    into_shares: bool,
+    /// Undoes although a datasource is frozen.
+    #[arg(long)]
+    even_if_frozen: bool,
+    /// Prints JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) fn run(arguments: &UndoArguments) -> Result<(), CliError> {
+    let by = arguments.by.as_deref().unwrap_or_default();
+    let link = arguments.link.as_deref().unwrap_or_default();
+    let credential = arguments.credential.as_deref().unwrap_or_default();
+    if by.is_empty() && link.is_empty() && !credential.starts_with("undo:") {
+        return Err(CliError::usage("name the author with --by or --link"));
+    }
+    let request = json!({
+        "By": by,
+        "Link": link,
+        "Credential": credential,
+        "Since": arguments.since,
+        "Until": arguments.until.as_deref().unwrap_or_default(),
+        "Path": arguments.path.as_deref().unwrap_or_default(),
+        "RecycleNew": arguments.recycle_new,
+        "IntoShares": arguments.into_shares,
+        "EvenIfFrozen": arguments.even_if_frozen,
+        "DryRun": arguments.dry_run,
+    });
+    let rest = RestTarget::of(arguments.target.clone());
+    let started = rest.call("POST /a/skep/undo", &request)?;
+    let id = parse_job_name(text(&started["Id"]))
+        .ok_or_else(|| CliError::failed("the node did not name the job"))?;
+    let job = Bytes::copy_from_slice(&id.0);
+    arguments.target.with_admin(async |admin: Admin| follow(&admin, &job).await)?;
+    let report = rest.call(&format!("GET /a/skep/undo/{id}"), &json!({}))?;
+    if arguments.json {
+        let mut report = in_snake_case(report);
+        report["done"] = json!(!arguments.dry_run);
+        output::line(report.to_string());
+    } else {
+        print(arguments, &report);
+    }
+    Ok(())
+}
+
+fn print(arguments: &UndoArguments, report: &Value) {
+    let verb = if arguments.dry_run { "would be" } else { "were" };
+    let since = text(&report["Since"]);
+    let until = text(&report["Until"]);
+    let counts = text(&report["Message"]);
+    output::line(format!("the changes from {since} to {until} {verb} undone: {counts}"));
+    let conflicts = report["Conflicts"].as_array().map(Vec::as_slice).unwrap_or_default();
+    for conflict in conflicts {
+        output::line(format!("  {:?}: {}", text(&conflict["Path"]), text(&conflict["Message"])));
+    }
+    if report["ConflictCount"] != conflicts.len() {
+        output::note(
+            "not all conflicts are listed; see those of a folder with --path and --dry-run",
+        );
+    }
+    if report["Created"] != 0 && !arguments.recycle_new && report["Recycled"] != report["Created"] {
+        output::note("new entries stay unless they are in the way; --recycle-new removes them");
+    }
+    if !arguments.dry_run {
+        let credential = text(&report["UndoCredential"]);
+        output::note(&format!(
+            "to take this back: skep undo --credential {credential} --since {until}"
+        ));
+    } else if report["NeedsConsent"] == true {
+        output::note("this could give something new readers, so it needs --into-shares");
+    }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Spells the keys of a REST answer as `skep restore --json` does.
+pub(crate) fn in_snake_case(value: Value) -> Value {
+    let spelled = |key: &str| {
+        let mut spelled = String::new();
+        for letter in key.chars() {
+            if letter.is_ascii_uppercase() && !spelled.is_empty() {
+                spelled.push('_');
+            }
+            spelled.push(letter.to_ascii_lowercase());
+        }
+        spelled
+    };
+    match value {
+        Value::Object(fields) => {
+            fields.into_iter().map(|(key, value)| (spelled(&key), in_snake_case(value))).collect()
+        }
+        Value::Array(items) => items.into_iter().map(in_snake_case).collect(),
+        other => other,
+    }
+}

@@ -1,0 +1,158 @@
+//! `skep scan`: sets up virus scanning, and lists and releases infected files.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use crate::cli::consent::Consent;
+use crate::cli::errors::CliError;
+use crate::cli::rest::{RestTarget, encoded, items};
+use crate::cli::table;
+use crate::cli::table::{Column, text};
+use crate::cli::{amount, output};
+
+const AFTER_HELP: &str = "\
+An infected file stays listed, but nobody can read it until it is released. While the scanner
+fails, uploads go on, and files that were never scanned cannot be read.
+
+Examples:
+  skep scan enable 127.0.0.1:3310 --config /etc/skep/skep.toml
+  skep scan status --config /etc/skep/skep.toml
+  skep scan release 2-1742 --yes --config /etc/skep/skep.toml";
+
+const COLUMNS: [Column; 6] = [
+    ("id", "/Id", text),
+    ("found", "/FoundAt", text),
+    ("finding", "/Name", text),
+    ("author", "/Author", text),
+    ("datasource", "/Datasource", text),
+    ("path", "/Path", path),
+];
+
+fn path(path: &Value) -> String {
+    if path == "" { "(deleted; copies may remain)".to_owned() } else { text(path) }
+}
+
+/// Scans files for viruses with ClamAV's clamd.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(in crate::cli) struct ScanArguments {
+    #[command(subcommand)]
+    command: ScanCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum ScanCommand {
+    /// Tests a scanner and switches scanning on. Omitted settings stay as they are.
+    Enable {
+        #[command(flatten)]
+        target: RestTarget,
+        /// The address at which every node reaches clamd.
+        #[arg(value_name = "HOST:PORT")]
+        scanner: String,
+        /// The datasources that are not scanned, or none. At first it is buckets.
+        #[arg(long, value_name = "DATASOURCES", value_delimiter = ',')]
+        exempt: Option<Vec<String>>,
+        /// Larger files are scanned in pieces. Use at most clamd's MaxFileSize; at first, 25MiB.
+        #[arg(long, value_name = "SIZE", value_parser = amount::size)]
+        max_size: Option<u64>,
+        /// The fate of files that reach a limit of clamd. At first they pass.
+        #[arg(long, value_parser = ["pass", "refuse"])]
+        unscannable: Option<String>,
+        /// Skips the test.
+        #[arg(long)]
+        force: bool,
+    },
+    /// Switches scanning off. Infected files stay blocked.
+    Disable(RestTarget),
+    /// Sends a harmless text to a scanner, and prints its version.
+    Test {
+        #[command(flatten)]
+        target: RestTarget,
+        /// The address of clamd. If omitted, it is the saved one.
+        #[arg(value_name = "HOST:PORT")]
+        scanner: Option<String>,
+    },
+    /// Shows whether the scanner works, and lists the infected files.
+    Status(RestTarget),
+    /// Scans all files in the background, such as older ones or after new signatures.
+    Again(RestTarget),
+    /// Lets everybody read a blocked file and its copies. No later scan blocks it again.
+    Release {
+        #[command(flatten)]
+        target: RestTarget,
+        /// The id that the status or the refusal names.
+        id: String,
+        #[command(flatten)]
+        consent: Consent,
+    },
+}
+
+pub(in crate::cli) fn run(arguments: ScanArguments) -> Result<(), CliError> {
+    match arguments.command {
+        ScanCommand::Enable { target, scanner, mut exempt, max_size, unscannable, force } => {
+            if let Some(names) = &mut exempt {
+                names.retain(|name| name != "none");
+            }
+            let settings = json!({
+                "Enabled": true,
+                "Address": scanner,
+                "ExemptDatasources": exempt,
+                "MaxBytes": max_size,
+                "RefuseUnscannable": unscannable.map(|fate| fate == "refuse"),
+                "Force": force,
+            });
+            let done = "virus scanning is on; older files are scanned when they are first read, \
+                        or by `skep scan again`";
+            target.change("PUT /a/skep/scan", &settings, done)
+        }
+        ScanCommand::Disable(target) => {
+            let done = "virus scanning is off; infected files stay blocked until they are released";
+            target.change("PUT /a/skep/scan", &json!({"Enabled": false}), done)
+        }
+        ScanCommand::Test { target, scanner } => {
+            let scanner = json!({"Address": scanner.unwrap_or_default()});
+            let answer = target.call("POST /a/skep/scan/test", &scanner)?;
+            target.report(&answer, &format!("the scanner works: {}", text(&answer["Version"])));
+            Ok(())
+        }
+        ScanCommand::Status(target) => {
+            let status = target.get("/a/skep/scan/status")?;
+            target.report(&status, &headline(&status));
+            if !target.json {
+                print_findings(&status);
+            }
+            Ok(())
+        }
+        ScanCommand::Again(target) => {
+            let done = "all files will be scanned again; `skep scan status` shows when that ends";
+            target.change("POST /a/skep/scan/again", &json!({}), done)
+        }
+        ScanCommand::Release { target, id, consent } => {
+            let call = format!("POST /a/skep/scan/release/{}", encoded(&id));
+            let loss = format!("releasing {id} would unblock the file and its copies for good");
+            let done = "the file and its copies can be read again";
+            consent.ask(&target, || Ok(loss), || target.change(&call, &json!({}), done))
+        }
+    }
+}
+
+fn headline(status: &Value) -> String {
+    let address = text(&status["Address"]);
+    match text(&status["Error"]).as_str() {
+        _ if status["Enabled"] != true => "virus scanning is off".to_owned(),
+        "" => format!("virus scanning is on, and {address} works: {}", text(&status["Version"])),
+        error => format!("virus scanning is on, but {address} fails: {error}"),
+    }
+}
+
+fn print_findings(status: &Value) {
+    table::print(items(&status["Findings"]), &COLUMNS, "no infected file is known");
+    for (field, lead) in [
+        ("ScanningAgain", "all files are being scanned again in"),
+        ("Incomplete", "there may be more infected files in"),
+    ] {
+        if !items(&status[field]).is_empty() {
+            output::note(&format!("{lead} {}", text(&status[field])));
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! `skep node`: runs a node until it receives a signal.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::cli::cluster::node_change;
+use crate::cli::cluster::node_change::NodeCommand;
+use crate::cli::errors::CliError;
+use crate::cli::{ConfigSource, key_value};
+use crate::config::{Config, Overrides};
+use crate::node::Node;
+use crate::node_errors::RunError;
+
+const AFTER_HELP: &str = "\
+The node runs in the foreground and logs to standard error. On SIGTERM or Ctrl-C it reports that
+it is not ready, transfers its leaderships, finishes the requests in progress, and exits. A
+second signal makes it exit immediately; acknowledged writes are never lost. SIGHUP reloads the
+HTTPS certificate.
+
+Examples:
+  skep node --config /etc/skep/skep.toml
+  skep node --config /etc/skep/skep.toml --log-level debug --log-format json
+  SKEP_MEMORY_BUDGET_MIB=512 skep node --config /etc/skep/skep.toml
+  skep node drain n4 --config /etc/skep/skep.toml
+  skep node remove n4 --yes --config /etc/skep/skep.toml";
+
+/// The stack size of runtime threads. Unoptimised builds need more than the default 2 MiB, and
+/// unused stack costs no memory.
+const STACK_BYTES: usize = 16 << 20;
+
+/// Runs a node that was set up by `skep init` or `skep join`, or drains or removes a node.
+#[derive(Debug, Args)]
+#[command(
+    after_help = AFTER_HELP,
+    args_conflicts_with_subcommands = true,
+    subcommand_negates_reqs = true
+)]
+pub(crate) struct NodeArguments {
+    #[command(subcommand)]
+    command: Option<NodeCommand>,
+    #[command(flatten)]
+    run: RunArguments,
+}
+
+#[derive(Debug, Args)]
+struct RunArguments {
+    /// The node's configuration file; `skep config example` prints a template.
+    #[arg(long, value_name = "FILE", env = "SKEP_CONFIG", hide_env_values = true)]
+    config: Option<PathBuf>,
+    /// Overrides a configuration key from the file or the environment; can be repeated.
+    #[arg(long = "set", value_name = "SECTION.KEY=VALUE", value_parser = key_value)]
+    set: Vec<(String, String)>,
+    /// Log level; short for --set log.level=LEVEL.
+    #[arg(long, value_name = "LEVEL")]
+    log_level: Option<String>,
+    /// Log format, text or json; short for --set log.format=FORMAT.
+    #[arg(long, value_name = "FORMAT")]
+    log_format: Option<String>,
+    /// Exits when this parent process exits (set by `skep dev`).
+    #[arg(long, hide = true, value_name = "PID")]
+    end_with: Option<u32>,
+}
+
+pub(crate) fn run(arguments: &NodeArguments) -> Result<(), CliError> {
+    match &arguments.command {
+        Some(command) => node_change::run(command),
+        None => run_node(&arguments.run),
+    }
+}
+
+fn run_node(arguments: &RunArguments) -> Result<(), CliError> {
+    if let Some(parent) = arguments.end_with {
+        end_with(parent)?;
+    }
+    crate::failpoints::arm().map_err(CliError::usage)?;
+    let config = arguments
+        .config
+        .clone()
+        .ok_or_else(|| CliError::usage("specify the node's configuration file with --config"))?;
+    let mut source = ConfigSource { config, set: arguments.set.clone() };
+    for (key, value) in [("log.level", &arguments.log_level), ("log.format", &arguments.log_format)]
+    {
+        source.set.extend(value.iter().map(|value| (key.to_owned(), value.clone())));
+    }
+    let config = Config::load(&source.config, &Overrides::from_process(source.set))?;
+    skep_heap::keep_at_most(config.memory.kept_bytes())
+        .map_err(|error| CliError::failed(format!("cannot start the heap's thread: {error}")))?;
+    crate::telemetry::log_queue::start()
+        .map_err(|error| CliError::failed(format!("cannot start the log's thread: {error}")))?;
+    crate::telemetry::init_logging(&config.log)
+        .map_err(|error| CliError::usage(error.to_string()))?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .thread_name("skep")
+        .thread_stack_size(STACK_BYTES)
+        .build();
+    let runtime = runtime
+        .map_err(|error| CliError::failed(format!("cannot start the async runtime: {error}")))?;
+    runtime.block_on(async {
+        loop {
+            let node = Node::start(config.clone())
+                .await
+                .map_err(|error| CliError::failed(error.to_string()))?;
+            match node.run_until_signal().await {
+                // Restart with a higher boot number, which the cluster has not seen yet.
+                Err(RunError::Superseded) => {}
+                ended => return ended.map_err(|error| CliError::failed(error.to_string())),
+            }
+        }
+    })
+}
+
+/// Asks the kernel to terminate this process when its parent exits for any reason.
+fn end_with(parent: u32) -> Result<(), CliError> {
+    let set = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM));
+    set.map_err(|error| CliError::failed(format!("cannot watch the parent process: {error}")))?;
+    let is_there = rustix::process::getppid()
+        .is_some_and(|found| u32::try_from(found.as_raw_nonzero().get()) == Ok(parent));
+    // The parent may have exited before the death signal was set.
+    if is_there { Ok(()) } else { Err(CliError::failed("the parent process has exited")) }
+}
