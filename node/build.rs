@@ -1,14 +1,11 @@
-//! Compiles the protocol buffers without `protoc`, and names the profile for `skep version`.
+//! Names the profile for `skep version`.
 
 use std::env::{self, VarError};
 use std::error::Error;
 use std::path::Path;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let files = ["proto/skep/join/v1/join.proto", "proto/skep/admin/v1/admin.proto"];
-    println!("cargo::rerun-if-changed=proto");
-    let descriptors = protox::compile(files, ["proto"])?;
-    tonic_prost_build::configure().bytes(".").btree_map(".").compile_fds(descriptors)?;
+    println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rustc-env=SKEP_PROFILE={}", profile()?);
     Ok(())
 }

@@ -25,24 +25,23 @@ use std::sync::{Arc, OnceLock};
 
 use skep_api::app::App;
 use skep_api::auth::rights::{Administer, Authorized, Cluster};
-use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::node_port::NodePort;
 use skep_api::request::context::RequestContext;
+use skep_chunks::chunk_io::Chunks;
+use skep_chunks::chunk_rpc::ShardTransport;
+use skep_chunks::clock::System;
+use skep_chunks::cluster_map::ClusterMaps;
+use skep_cluster::admin_wire as wire;
+use skep_cluster::admin_wire::admin_server::Admin;
+use skep_cluster::cluster_actions::ClusterActions;
+use skep_cluster::rpc_server::PeerIdentity;
+use skep_cluster::status::{DetailsSource, StatusSource};
+use skep_cluster::upgrade::Upgrade;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::NodeId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::handle::Metadata;
 use tonic::{Request, Response, Status};
-
-use crate::admin_wire as wire;
-use crate::admin_wire::admin_server::Admin;
-use crate::chunk_io::Chunks;
-use crate::chunk_rpc::ShardTransport;
-use crate::clock::System;
-use crate::cluster_actions::ClusterActions;
-use crate::cluster_map::ClusterMaps;
-use crate::rpc_server::PeerIdentity;
-use crate::status::{DetailsSource, StatusSource};
-use crate::upgrade::Upgrade;
 
 /// The calls with a view that an old cluster may need in order to rise. The API decides which REST
 /// calls are among them.
@@ -235,7 +234,7 @@ macro_rules! calls {
                 &self,
                 _request: Request<wire::ListWorkersRequest>,
             ) -> Result<Response<wire::ListWorkersReply>, Status> {
-                let workers = serde_json::json!(crate::status::workers::local(&self.metadata));
+                let workers = serde_json::json!(skep_cluster::status::workers::local(&self.metadata));
                 let details = self.parts.get().map(|parts| parts.details.report(&self.metadata));
                 Ok(Response::new(wire::ListWorkersReply {
                     json: workers.to_string(),

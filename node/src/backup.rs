@@ -21,19 +21,18 @@ pub(crate) mod unfinished_restore;
 
 use std::path::PathBuf;
 
+use skep_cluster::device_folders::DeviceFoldersError;
+use skep_cluster::encryption::UnlockError;
+use skep_cluster::identity::IdentityError;
+use skep_cluster::join::service::AuthorityError;
+use skep_cluster::master_key::MasterKeyError;
+use skep_cluster::node_errors::NodeStartError;
+use skep_cluster::tls::TlsError;
+use skep_devices::device_store::{ChangeError, DeviceIdentity, IndexError, OpenError};
+use skep_devices::durable_file::FileError;
+use skep_devices::folder_format::refusal;
 use skep_metadata::store::StateError;
 use skep_placement::ids::{ClusterId, NodeId};
-
-use crate::device_folders::DeviceFoldersError;
-use crate::device_store::{ChangeError, DeviceIdentity, IndexError, OpenError};
-use crate::durable_file::FileError;
-use crate::encryption::UnlockError;
-use crate::folder_format::refusal;
-use crate::identity::IdentityError;
-use crate::join::service::AuthorityError;
-use crate::master_key::MasterKeyError;
-use crate::node_errors::NodeStartError;
-use crate::tls::TlsError;
 
 /// A failure to write or restore a backup.
 #[derive(Debug, thiserror::Error)]

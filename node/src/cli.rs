@@ -24,9 +24,9 @@ use std::process::ExitCode;
 
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use rustix::process::{Resource, Rlimit, setrlimit};
+use skep_cluster::config::{Config, Overrides};
 use std::path::PathBuf;
 
-use crate::config::{Config, Overrides};
 use errors::CliError;
 
 const AFTER_HELP: &str = "\

@@ -15,8 +15,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use skep_api::converter::ConverterTask;
-use skep_api::error_code::{ErrorCode, Failure};
-use skep_api::ports::ByteStream;
+use skep_cluster::config::MemoryPlan;
+use skep_ports::ByteStream;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::Semaphore;
@@ -24,7 +25,6 @@ use tokio::time::timeout;
 
 pub(crate) use self::child::serve;
 use self::ending::{ConverterEnding, ConverterMessages};
-use crate::config::MemoryPlan;
 
 /// The children that fit into the memory. Thumbnails, texts and workbooks share them.
 static CHILDREN: LazyLock<Semaphore> =

@@ -16,13 +16,14 @@ use std::time::Duration;
 
 use rustix::fs::FlockOperation;
 use serde::Serialize;
+use skep_cluster::encryption::AtRest;
+use skep_cluster::identity::require_member;
+use skep_devices::durable_file;
+use skep_devices::durable_file::{FileError, MODE_SECRET};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use zeroize::Zeroizing;
 
-use crate::durable_file::{self, FileError, MODE_SECRET};
-use crate::encryption::AtRest;
 use crate::form::HomeLayout;
-use crate::identity::require_member;
 use crate::readyz::{self, Readiness};
 use children::Children;
 use plan::{DevPlan, NodePlan};

@@ -16,9 +16,9 @@ pub fn all() -> Vec<&'static str> {
         skep_raft::consensus::REBUILD_FAILPOINTS,
         skep_api::service::content::FAILPOINTS,
         skep_api::service::jobs::FAILPOINTS,
-        crate::device_store::FAILPOINTS,
-        crate::chunk_io::FAILPOINTS,
-        crate::workers::FAILPOINTS,
+        skep_devices::device_store::FAILPOINTS,
+        skep_chunks::chunk_io::FAILPOINTS,
+        skep_chunks::workers::FAILPOINTS,
     ];
     parts.concat()
 }
@@ -28,7 +28,7 @@ pub const FAILABLE_SYNC: &str = skep_raft::log::FAIL_SYNC;
 
 /// Returns the names of the syncs that can be skipped.
 pub const fn skippable_syncs() -> [&'static str; 2] {
-    [skep_raft::log::SKIP_SYNC, crate::device_store::SKIP_SYNC]
+    [skep_raft::log::SKIP_SYNC, skep_devices::device_store::SKIP_SYNC]
 }
 
 /// Returns true if this build includes failpoints.

@@ -19,6 +19,9 @@ mod tree;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use skep_cluster::master_key::MasterKey;
+use skep_devices::device_store::{ChangeError, OpenError, PutError};
+use skep_devices::durable_file::FileError;
 use skep_metadata::invariants;
 use skep_metadata::keys::TotalsKey;
 use skep_metadata::store::StateError;
@@ -34,9 +37,6 @@ use self::old_states::OldStates;
 use self::output::Output;
 use self::rows::NewRows;
 use crate::backup::BackupError;
-use crate::device_store::{ChangeError, OpenError, PutError};
-use crate::durable_file::FileError;
-use crate::master_key::MasterKey;
 
 const DATABASES: RocksOptions = RocksOptions {
     block_cache_bytes: 256 << 20,

@@ -9,30 +9,30 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skep_api::auth::password::hash_password;
-use skep_api::secret::Secret;
+use skep_chunks::clock::System;
+use skep_chunks::workers::placement::{place_first, profile_record};
+use skep_cluster::config::Config;
+use skep_cluster::device_folders::{DeviceFolder, DeviceFolders, weigh};
+use skep_cluster::encryption::AtRest;
+use skep_cluster::identity::{DataFolder, MembershipStage, StoredIdentity};
+use skep_cluster::join::client::advertised;
+use skep_cluster::master_key::{MasterKey, MasterKeyError, SealPurpose};
+use skep_cluster::node_errors::NodeStartError;
+use skep_cluster::peers::{AddressBook, NodePeers};
+use skep_cluster::tls::authority::{PublicKeyInfo, fingerprint, hex};
+use skep_cluster::tls::{Authority, NodeCredentials, NodeTls, PeerName};
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, ClusterId, DeviceId, Generation, NodeId, RaftId};
 use skep_placement::pool_layout::Disk;
 use skep_placement::profile::Profile;
+use skep_ports::secret::Secret;
 use skep_raft::handle::Metadata;
 use time::OffsetDateTime;
 use zeroize::Zeroizing;
 
 use crate::backup::lost_data_folder::LostDataFolder;
-use crate::clock::System;
-use crate::config::Config;
-use crate::device_folders::{DeviceFolder, DeviceFolders, weigh};
-use crate::encryption::AtRest;
-use crate::identity::{DataFolder, MembershipStage, StoredIdentity};
-use crate::join::client::advertised;
-use crate::master_key::{MasterKey, MasterKeyError, SealPurpose};
 use crate::node::metadata::{METADATA_FOLDER, metadata_options};
-use crate::node_errors::NodeStartError;
-use crate::peers::{AddressBook, NodePeers};
-use crate::tls::authority::{PublicKeyInfo, fingerprint, hex};
-use crate::tls::{Authority, NodeCredentials, NodeTls, PeerName};
-use crate::workers::placement::{place_first, profile_record};
 
 /// The first node's ids.
 const FIRST_NODE: NodeId = NodeId(1);
@@ -182,7 +182,7 @@ fn first_command(
         api_scheme: config.api_scheme().to_owned(),
         rpc_address: advertised(config.rpc.advertise.as_ref(), config.rpc.listen),
         boot: 1,
-        version: crate::upgrade::version(),
+        version: skep_cluster::upgrade::version(),
         ..meta::NodeRecord::default()
     };
     let mut devices = Vec::with_capacity(config.devices.len());
@@ -205,7 +205,7 @@ fn first_command(
 pub(crate) fn device_record(
     node: NodeId,
     weight: u64,
-    device: &crate::config::DeviceConfig,
+    device: &skep_cluster::config::DeviceConfig,
 ) -> meta::DeviceRecord {
     meta::DeviceRecord {
         node: node.0,
@@ -234,9 +234,10 @@ async fn begin(
     let leftover = folder.path().join(METADATA_FOLDER);
     if leftover.exists() {
         std::fs::remove_dir_all(&leftover)
-            .map_err(crate::durable_file::FileError::at("remove", &leftover))?;
+            .map_err(skep_devices::durable_file::FileError::at("remove", &leftover))?;
     }
-    let options = metadata_options(config, identity, true, crate::encryption::node_key(config)?)?;
+    let options =
+        metadata_options(config, identity, true, skep_cluster::encryption::node_key(config)?)?;
     let peers =
         NodePeers::new(Arc::new(NodeTls::new(credentials)?), Arc::new(AddressBook::default()));
     let metadata = Metadata::start(options, Arc::new(peers)).await?;

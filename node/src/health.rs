@@ -14,21 +14,21 @@ use std::time::Duration;
 
 use metrics::{counter, gauge};
 use metrics_exporter_prometheus::PrometheusBuilder;
-use skep_api::ports::Readiness;
+use skep_chunks::chunk_io::metrics::{DAMAGED_SHARDS, SCRUBBED_SHARDS, WRONG_CHUNKS};
+use skep_chunks::measurements::DeviceSizes;
+use skep_cluster::status::StatusSource;
+use skep_cluster::status::backup::is_scheduled;
+use skep_cluster::tls::api::ServedCertificate;
+use skep_devices::device_store::metrics::RECORDS_CORRUPT;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::cluster_view::DeviceState;
+use skep_ports::Readiness;
 use skep_raft::metrics as raft_names;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 use time::OffsetDateTime;
 
-use crate::chunk_io::metrics::{DAMAGED_SHARDS, SCRUBBED_SHARDS, WRONG_CHUNKS};
-use crate::device_store::metrics::RECORDS_CORRUPT;
-use crate::measurements::DeviceSizes;
-use crate::status::StatusSource;
-use crate::status::backup::is_scheduled;
 use crate::telemetry::{Metrics, number};
-use crate::tls::api::ServedCertificate;
 use groups::LocalGroups;
 use reported_status::ReportedStatus;
 

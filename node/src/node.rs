@@ -38,6 +38,15 @@ use std::time::Duration;
 
 use skep_api::server::Drained;
 use skep_cipher::DiskKey;
+use skep_cluster::config::{Config, MemoryPlan};
+use skep_cluster::identity::{DataFolder, MembershipStage, StoredIdentity, require_member};
+use skep_cluster::join::secret::JoinSecret;
+use skep_cluster::known_nodes;
+use skep_cluster::master_key::MasterKey;
+use skep_cluster::node_errors::{NodeStartError, RunError};
+use skep_cluster::peers::{AddressBook, NodePeers, stored_answers};
+use skep_cluster::tls::api::ServedCertificate;
+use skep_cluster::tls::{NodeCredentials, NodeTls, PeerName, authority_file};
 use skep_raft::handle::Metadata;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -46,18 +55,9 @@ use tokio_util::sync::CancellationToken;
 use crate::admin_rpc::AdminService;
 use crate::backup::lost_data_folder::LostDataFolder;
 use crate::backup::unfinished_restore;
-use crate::config::{Config, MemoryPlan};
-use crate::identity::{DataFolder, MembershipStage, StoredIdentity, require_member};
-use crate::join::secret::JoinSecret;
-use crate::known_nodes;
-use crate::master_key::MasterKey;
-use crate::node_errors::{NodeStartError, RunError};
-use crate::peers::{AddressBook, NodePeers, stored_answers};
 use crate::storage::Storage;
 use crate::tasks::Tasks;
 use crate::telemetry::{self, Metrics};
-use crate::tls::api::ServedCertificate;
-use crate::tls::{NodeCredentials, NodeTls, PeerName, authority_file};
 use metadata::metadata_options;
 pub(crate) use port::DEVICES_FAILED;
 use port::ReadinessTracker;
@@ -134,12 +134,12 @@ impl NodeBase {
         LostDataFolder::check(&config).map_err(NodeStartError::Refused)?;
         // Check this first, so that an uninitialised node is not reported as missing its key.
         let member = require_member(&config.node.data_dir)?;
-        let sealing = crate::encryption::unlock_node(&config)?;
+        let sealing = skep_cluster::encryption::unlock_node(&config)?;
         let disk_key = sealing.as_ref().map(MasterKey::disk_key);
         let master = MasterKey::load(&config.node.master_key_file)?;
         JoinSecret::load(config.rpc.join_secret_file.as_deref())
             .map_err(|error| NodeStartError::Refused(error.to_string()))?;
-        crate::chunk_io::write::md5_check::run()
+        skep_chunks::chunk_io::write::md5_check::run()
             .map_err(|error| NodeStartError::Refused(error.to_string()))?;
         make_room(&config);
         let folder = Arc::new(DataFolder::lock(&config.node.data_dir)?);
@@ -236,7 +236,7 @@ impl Node {
             tracing::warn!("{shortage}");
         }
         open_files::make_room_for(&mut config.limits)?;
-        let beside_old = crate::upgrade::old_peers::refuse(&config).await;
+        let beside_old = skep_cluster::upgrade::old_peers::refuse(&config).await;
         beside_old.map_err(|error| NodeStartError::Refused(error.to_string()))?;
         let mut base = NodeBase::of(config)?;
         copy_check::refuse_copy(&base).await?;

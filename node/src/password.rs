@@ -1,8 +1,7 @@
 //! Generates random passwords that are easy to transcribe.
 
+use skep_chunks::clock::System;
 use zeroize::Zeroizing;
-
-use crate::clock::System;
 
 /// Letters and digits, excluding those that look alike.
 const ALPHABET: &[u8; 31] = b"abcdefghjkmnpqrstuvwxyz23456789";

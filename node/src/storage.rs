@@ -5,29 +5,30 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, join_all};
+use skep_chunks::chunk_io::CollectionConfig;
+use skep_chunks::chunk_io::{Chunks, ChunksOptions, Damage, Times};
+use skep_chunks::chunk_rpc::ShardTransport;
+use skep_chunks::chunk_rpc::client::{ShardClient, ShardDialer};
+use skep_chunks::chunk_rpc::server::LocalDevices;
+use skep_chunks::clock::System;
+use skep_chunks::cluster_map::{ClusterMap, ClusterMaps, MapError};
+use skep_chunks::device_health::DeviceHealth;
+use skep_chunks::workers::backlog;
+use skep_chunks::workers::backlog::Backlog;
+use skep_chunks::workers::collect::CollectWorker;
+use skep_chunks::workers::damage;
+use skep_chunks::workers::placement::PlacementWorker;
+use skep_chunks::workers::repair::{Lane, RepairWorker};
+use skep_chunks::workers::scrub::ScrubWorker;
+use skep_chunks::workers::sweep::SweepWorker;
+use skep_chunks::workers::{exposure, index_check, loss, scan};
+use skep_devices::device_store::{DeviceEvent, DeviceStore};
 use skep_placement::ids::{BootNumber, DeviceId, NodeId};
 use skep_raft::handle::Metadata;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::chunk_io::CollectionConfig;
-use crate::chunk_io::{Chunks, ChunksOptions, Damage, Times};
-use crate::chunk_rpc::ShardTransport;
-use crate::chunk_rpc::client::{ShardClient, ShardDialer};
-use crate::chunk_rpc::server::LocalDevices;
-use crate::clock::System;
-use crate::cluster_map::{ClusterMap, ClusterMaps, MapError};
-use crate::device_health::DeviceHealth;
-use crate::device_store::{DeviceEvent, DeviceStore};
 use crate::tasks::Tasks;
-use crate::workers::backlog::{self, Backlog};
-use crate::workers::collect::CollectWorker;
-use crate::workers::damage;
-use crate::workers::placement::PlacementWorker;
-use crate::workers::repair::{Lane, RepairWorker};
-use crate::workers::scrub::ScrubWorker;
-use crate::workers::sweep::SweepWorker;
-use crate::workers::{exposure, index_check, loss, scan};
 
 /// The capacity of the queue of damage reports.
 const DAMAGES_MAX: usize = 1_024;

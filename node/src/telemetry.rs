@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use metrics::{Unit, counter, describe_counter, describe_gauge, gauge};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
+use skep_cluster::config::logging::{InvalidFilter, LogFormat, LoggingOptions};
 use skep_placement::ids::BootNumber;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::EnvFilter;
@@ -21,7 +22,6 @@ mod in_request;
 mod log_lines;
 pub(crate) mod log_queue;
 
-use crate::config::logging::{InvalidFilter, LogFormat, LoggingOptions};
 use in_request::InRequest;
 use log_lines::LogLines;
 
@@ -179,9 +179,9 @@ fn describe() {
 pub fn describe_all() {
     skep_raft::metrics::describe();
     skep_api::metrics::describe();
-    crate::status::backup::describe();
-    crate::chunk_io::metrics::describe();
-    crate::device_store::metrics::describe();
+    skep_cluster::status::backup::describe();
+    skep_chunks::chunk_io::metrics::describe();
+    skep_devices::device_store::metrics::describe();
     crate::health::names::describe();
 }
 
@@ -219,7 +219,7 @@ pub(crate) fn number(value: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::logging::check_filter;
+    use skep_cluster::config::logging::check_filter;
 
     #[test]
     fn metrics_come_with_help_texts() {
@@ -246,9 +246,9 @@ mod tests {
             include_str!("../../raft/admission/src/metrics.rs"),
             include_str!("../../raft/src/log/metrics.rs"),
             include_str!("../../api/src/metrics.rs"),
-            include_str!("../../api/src/ports/outside.rs"),
-            include_str!("chunk_io/metrics.rs"),
-            include_str!("device_store/metrics.rs"),
+            include_str!("../../api/ports/src/outside.rs"),
+            include_str!("../chunks/src/chunk_io/metrics.rs"),
+            include_str!("../devices/src/device_store/metrics.rs"),
         ];
         let metrics = Metrics::begin();
         describe_all();

@@ -20,11 +20,6 @@ use ring::rand::SecureRandom;
 use serde_json::Value;
 use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::auth::password::hash_password;
-use skep_api::ports::{
-    BodyError, ByteStream, ChunkIo, ContentWriteRequest, Proposal, Random, ReadRequest,
-    UnnamedContent, WriteError, Written,
-};
-use skep_api::secret::Secret;
 use skep_api::server::routes;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
@@ -34,6 +29,11 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{BootNumber, ClusterId, DatasourceId, GroupId, NodeId, RaftId};
+use skep_ports::secret::Secret;
+use skep_ports::{
+    BodyError, ByteStream, ChunkIo, ContentWriteRequest, Proposal, Random, ReadRequest,
+    UnnamedContent, WriteError, Written,
+};
 use skep_raft::consensus::replica::memory::MemoryStores;
 use skep_raft::errors::{PeerError, ProposeError};
 use skep_raft::handle::{Metadata, Proposed};

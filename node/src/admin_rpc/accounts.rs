@@ -4,20 +4,20 @@
 use std::time::Duration;
 
 use skep_api::auth::token::access_key_hash;
-use skep_api::secret::Secret;
 use skep_api::service::people::identity::{PasswordReset, UserChange, UserRequest};
 use skep_api::service::sign_in::sessions::{NewToken, TokenRequest};
 use skep_api::service::{KeyPairOwner, KeySetup, set_up_key};
-use skep_placement::ids::RecordId;
-use tonic::Status;
-
-use super::{AdminCall, AdminParts, status};
-use crate::admin_wire::{
+use skep_cluster::admin_wire::{
     AccessToken, ChangeUserReply, ChangeUserRequest, CreateTokenReply, CreateTokenRequest,
     CreateUserReply, CreateUserRequest, DeleteTokenReply, DeleteTokenRequest, DeleteUserReply,
     DeleteUserRequest, ListTokensReply, ListTokensRequest, ListUsersReply, ListUsersRequest,
     SetPasswordReply, SetPasswordRequest, User,
 };
+use skep_placement::ids::RecordId;
+use skep_ports::secret::Secret;
+use tonic::Status;
+
+use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
     pub(super) async fn list_users(

@@ -12,6 +12,9 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use skep_api::service::jobs::switch_overs;
+use skep_cluster::admin_wire::{
+    BackupPage, BackupRow, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
+};
 use skep_metadata::store::{Direction, Family, ReadState, StateError};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{HoldMoves, operator_command};
@@ -22,9 +25,6 @@ use tokio::time::{Duration, Instant};
 use tonic::{Request, Status};
 
 use super::{AdminCall, AdminParts, admit};
-use crate::admin_wire::{
-    BackupPage, BackupRow, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
-};
 
 /// The size at which a page of rows is full.
 const PAGE_BYTES: usize = 256 << 10;

@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use skep_chunks::chunk_io::{instance_id, instance_record};
+use skep_chunks::cluster_map::ClusterMap;
+use skep_cluster::admin_wire::{Chunk, DebugChunkReply, DebugChunkRequest, Shard};
+use skep_devices::device_store::ShardKey;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId, PoolId};
 use tokio::time::timeout;
@@ -9,10 +13,6 @@ use tonic::Status;
 
 use super::storage::code;
 use super::{AdminCall, AdminParts, status};
-use crate::admin_wire::{Chunk, DebugChunkReply, DebugChunkRequest, Shard};
-use crate::chunk_io::{instance_id, instance_record};
-use crate::cluster_map::ClusterMap;
-use crate::device_store::ShardKey;
 
 /// The timeout for a device's response.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -163,8 +163,10 @@ impl AdminParts {
         let asked = timeout(PROBE_TIMEOUT, self.transport.stat(device, key)).await;
         let (found, length) = match asked {
             Ok(Ok(header)) => ("stored".to_owned(), u64::from(header.payload_length)),
-            Ok(Err(crate::chunk_rpc::TransportError::NotFound(_))) => ("missing".to_owned(), 0),
-            Ok(Err(crate::chunk_rpc::TransportError::Corrupt { why, .. })) => {
+            Ok(Err(skep_chunks::chunk_rpc::TransportError::NotFound(_))) => {
+                ("missing".to_owned(), 0)
+            }
+            Ok(Err(skep_chunks::chunk_rpc::TransportError::Corrupt { why, .. })) => {
                 (format!("damaged: {why}"), 0)
             }
             Ok(Err(error)) => (error.to_string(), 0),

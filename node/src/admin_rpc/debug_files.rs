@@ -6,14 +6,14 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use skep_cipher::DiskKey;
-use tonic::Status;
-
-use super::AdminParts;
-use crate::admin_wire::{
+use skep_cluster::admin_wire::{
     DebugCheckReply, DebugCheckRequest, DebugLogReply, DebugLogRequest, DebugSegmentReply,
     DebugSegmentRequest, LogFile, Replica, Segment, SegmentRecord,
 };
-use crate::device_store::{InspectedRecord, RecordKind, inspect_segment};
+use skep_devices::device_store::{InspectedRecord, RecordKind, inspect_segment};
+use tonic::Status;
+
+use super::AdminParts;
 
 const RECORDS_DEFAULT: u32 = 1_000;
 const RECORDS_MAX: u32 = 100_000;

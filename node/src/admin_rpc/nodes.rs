@@ -1,14 +1,14 @@
 //! Admin calls for the cluster status, join tokens and new device folders.
 
+use skep_cluster::admin_wire::{
+    CreateJoinTokenReply, CreateJoinTokenRequest, GreetReply, GreetRequest, OfferFolderReply,
+    OfferFolderRequest, StatusReply, StatusRequest,
+};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{GroupId, NodeId};
 use tonic::Status;
 
 use super::{AdminCall, AdminParts, status};
-use crate::admin_wire::{
-    CreateJoinTokenReply, CreateJoinTokenRequest, GreetReply, GreetRequest, OfferFolderReply,
-    OfferFolderRequest, StatusReply, StatusRequest,
-};
 
 impl AdminParts {
     pub(super) async fn greet(&self, request: GreetRequest) -> Result<GreetReply, Status> {

@@ -2,6 +2,11 @@
 
 use bytes::Bytes;
 use prost::Message;
+use skep_chunks::chunk_io::instance_id;
+use skep_chunks::chunk_io::limits::BACKGROUND_DEADLINE;
+use skep_chunks::clock::cluster_now;
+use skep_cluster::admin_wire::offsite_request::What;
+use skep_cluster::admin_wire::{OffsiteReply, OffsiteRequest};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{ChunkId, DatasourceId, GroupId};
 use tokio::task::spawn_blocking;
@@ -9,12 +14,7 @@ use tokio::time::Instant;
 use tonic::{Request, Status};
 
 use super::{AdminParts, PeerIdentity, status};
-use crate::admin_wire::offsite_request::What;
-use crate::admin_wire::{OffsiteReply, OffsiteRequest};
 use crate::backup::offsite::scheduler::check_folders;
-use crate::chunk_io::instance_id;
-use crate::chunk_io::limits::BACKGROUND_DEADLINE;
-use crate::clock::cluster_now;
 
 impl AdminParts {
     pub(super) async fn offsite(

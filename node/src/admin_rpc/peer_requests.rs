@@ -2,16 +2,16 @@
 
 use bytes::Bytes;
 use skep_api::app::App;
-use skep_api::ports::peer_requests::PeerRequest;
+use skep_cluster::admin_wire::admin_client::AdminClient;
+use skep_cluster::admin_wire::{AskPeerReply, AskPeerRequest};
+use skep_cluster::peers::NodePeers;
 use skep_placement::ids::NodeId;
+use skep_ports::peer_requests::PeerRequest;
 use skep_raft::options::Peers;
 use tonic::{Request, Status};
 
 use super::{PeerIdentity, status};
-use crate::admin_wire::admin_client::AdminClient;
-use crate::admin_wire::{AskPeerReply, AskPeerRequest};
 use crate::converter::RESULT_BYTES_MAX;
-use crate::peers::NodePeers;
 
 /// Returns a node's answer, or `None` if the call failed.
 pub(crate) async fn ask(peers: &NodePeers, node: NodeId, request: PeerRequest) -> Option<Bytes> {

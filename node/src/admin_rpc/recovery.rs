@@ -7,20 +7,20 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use skep_api::ports::Warning;
+use skep_chunks::chunk_io::{TailCheck, TailReport};
+use skep_cluster::admin_wire::{
+    RecoverGroupReply, RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest,
+};
+use skep_cluster::rpc_server::PeerIdentity;
 use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_placement::ids::GroupId;
+use skep_ports::Warning;
 use skep_raft::handle::Metadata;
 use skep_raft::recovery::{Choice, RecoverError, SurveyPosition};
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Status};
 
 use super::AdminService;
-use crate::admin_wire::{
-    RecoverGroupReply, RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest,
-};
-use crate::chunk_io::{TailCheck, TailReport};
-use crate::rpc_server::PeerIdentity;
 
 /// How long `check_tail` waits for this node to open its devices.
 const START_WAIT_MAX: Duration = Duration::from_secs(10);

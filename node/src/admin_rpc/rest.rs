@@ -1,10 +1,10 @@
 //! Forwards a REST call from the command line to the API's own handlers. This way the rules for
 //! people, shares and policies are implemented only once.
 
+use skep_cluster::admin_wire::{CallRestReply, CallRestRequest};
 use tonic::Status;
 
 use super::{AdminCall, AdminParts, status};
-use crate::admin_wire::{CallRestReply, CallRestRequest};
 
 impl AdminParts {
     pub(super) async fn call_rest(

@@ -4,14 +4,14 @@ use bytes::Bytes;
 use skep_api::service::history::restore::RestorePoint;
 use skep_api::service::history::restore::operator::{OperatorRestore, RestoreOutcome};
 use skep_api::service::paths::instant;
+use skep_cluster::admin_wire::{
+    JobProgressReply, JobProgressRequest, JobStage, RestoreReply, RestoreRequest,
+};
 use skep_metadata::wire::meta::v1::JobState;
 use skep_placement::ids::RecordId;
 use tonic::Status;
 
 use super::{AdminCall, AdminParts, status};
-use crate::admin_wire::{
-    JobProgressReply, JobProgressRequest, JobStage, RestoreReply, RestoreRequest,
-};
 
 impl AdminParts {
     /// Restores a path with a single command. If too many entries differ for that, queues a job.

@@ -1,18 +1,18 @@
 //! Admin calls for datasources and versioning policies.
 
-use skep_api::ports::NewDatasource;
 use skep_api::service::cluster::datasources::DatasourceChange;
-use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::DatasourceId;
-use skep_placement::profile::Code;
-use tonic::Status;
-
-use super::{AdminCall, AdminParts, status};
-use crate::admin_wire::{
+use skep_cluster::admin_wire::{
     ChangeDatasourceReply, ChangeDatasourceRequest, CreateDatasourceReply, CreateDatasourceRequest,
     Datasource, ListDatasourcesReply, ListDatasourcesRequest, ListPoliciesReply,
     ListPoliciesRequest, ListUnreadableReply, ListUnreadableRequest, Policy, UnreadableVersion,
 };
+use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::ids::DatasourceId;
+use skep_placement::profile::Code;
+use skep_ports::NewDatasource;
+use tonic::Status;
+
+use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
     pub(super) async fn list_datasources(

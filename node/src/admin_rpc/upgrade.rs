@@ -1,17 +1,17 @@
 //! Admin calls for rolling upgrades.
 
+use skep_cluster::admin_wire::{
+    CheckStopReply, CheckStopRequest, FolderLevelReply, FolderLevelRequest, UpgradeReply,
+    UpgradeRequest, UpgradeStep,
+};
+use skep_cluster::cluster_actions::find_node;
+use skep_cluster::upgrade::UpgradeError;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::Command;
 use skep_placement::ids::NodeId;
 use tonic::Status;
 
 use super::{AdminCall, AdminParts, status};
-use crate::admin_wire::{
-    CheckStopReply, CheckStopRequest, FolderLevelReply, FolderLevelRequest, UpgradeReply,
-    UpgradeRequest, UpgradeStep,
-};
-use crate::cluster_actions::find_node;
-use crate::upgrade::UpgradeError;
 
 impl AdminParts {
     pub(super) async fn upgrade(
@@ -40,7 +40,7 @@ impl AdminParts {
         let level = self.upgrade.own_folder_level(request.raise_to.map(Level)).await;
         Ok(FolderLevelReply {
             level: level.map_err(refusal)?.0,
-            version: crate::upgrade::version(),
+            version: skep_cluster::upgrade::version(),
         })
     }
 

@@ -4,6 +4,12 @@ use std::collections::BTreeMap;
 
 use skep_api::service::people::identity::WorkspaceGrant;
 use skep_api::service::workspaces::{WorkspaceChange, WorkspaceRequest};
+use skep_cluster::admin_wire as wire;
+use skep_cluster::admin_wire::{
+    ChangeWorkspaceReply, ChangeWorkspaceRequest, CreateWorkspaceReply, CreateWorkspaceRequest,
+    DeleteWorkspaceReply, DeleteWorkspaceRequest, GrantReply, GrantRequest, ListWorkspacesReply,
+    ListWorkspacesRequest, Workspace,
+};
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::RecordId;
@@ -11,12 +17,6 @@ use tonic::Status;
 
 use super::accounts::shown;
 use super::{AdminCall, AdminParts, status};
-use crate::admin_wire as wire;
-use crate::admin_wire::{
-    ChangeWorkspaceReply, ChangeWorkspaceRequest, CreateWorkspaceReply, CreateWorkspaceRequest,
-    DeleteWorkspaceReply, DeleteWorkspaceRequest, GrantReply, GrantRequest, ListWorkspacesReply,
-    ListWorkspacesRequest, Workspace,
-};
 
 impl AdminParts {
     pub(super) async fn list_workspaces(

@@ -1,12 +1,11 @@
 //! Finds the disks that commands have added to a node. Its configuration need not name them, and
 //! their list was lost with its data folder, but the backup has their paths.
 
+use skep_cluster::config::{Config, DeviceConfig};
+use skep_devices::device_store::identity_of;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{DeviceState, NodeState};
-
-use crate::config::{Config, DeviceConfig};
-use crate::device_store::identity_of;
 
 /// Returns the folders outside the configuration that still hold the device which the backup
 /// records there for this node.

@@ -7,6 +7,12 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use skep_cipher::DiskKey;
+use skep_cluster::admin_wire::BackupPage;
+use skep_cluster::encryption;
+use skep_cluster::encryption::AtRest;
+use skep_devices::durable_file;
+use skep_devices::durable_file::{FileError, MODE_SECRET};
+use skep_devices::folder_format::{FORMAT, format_at, level_of};
 use skep_metadata::keys::{FormatKey, StateKey};
 use skep_metadata::level::Level;
 use skep_metadata::store::{Changes, Family, MemoryStore, StateError, StateStore};
@@ -14,10 +20,6 @@ use skep_placement::ids::GroupId;
 
 use super::BackupError;
 use super::message_file::{MessageReader, MessageWriter};
-use crate::admin_wire::BackupPage;
-use crate::durable_file::{self, FileError, MODE_SECRET};
-use crate::encryption::{self, AtRest};
-use crate::folder_format::{FORMAT, format_at, level_of};
 
 const MANIFEST: &str = "skep-backup.json";
 const MANIFEST_BYTES_MAX: u64 = 1 << 20;

@@ -8,6 +8,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message;
+use skep_chunks::chunk_rpc::messages::header_from_wire;
+use skep_chunks::chunk_rpc::wire::Shard;
+use skep_devices::device_store::ShardHeader;
+use skep_devices::durable_file::FileError;
 use skep_metadata::state::restored::FoundShard;
 use skep_metadata::store::{Changes, Direction, Family, ReadState, StateError};
 use skep_metadata::wire::meta::v1::{DeviceRecord, NodeRecord};
@@ -17,10 +21,6 @@ use skep_raft::store::ReplicaStore;
 use super::BackupError;
 use super::folder::Backup;
 use super::message_file::MessageReader;
-use crate::chunk_rpc::messages::header_from_wire;
-use crate::chunk_rpc::wire::Shard;
-use crate::device_store::ShardHeader;
-use crate::durable_file::FileError;
 
 /// The extension of a complete inventory.
 pub(super) const EXTENSION: &str = "inventory";

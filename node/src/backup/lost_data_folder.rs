@@ -4,11 +4,10 @@
 
 use std::path::PathBuf;
 
+use skep_cluster::config::Config;
+use skep_cluster::identity::{IdentityError, MembershipStage, StoredIdentity, require_member};
+use skep_devices::device_store::{DeviceIdentity, GROWTH_MARK_FILE, identity_of};
 use skep_placement::ids::{BootNumber, Generation, RaftId};
-
-use crate::config::Config;
-use crate::device_store::{DeviceIdentity, GROWTH_MARK_FILE, identity_of};
-use crate::identity::{IdentityError, MembershipStage, StoredIdentity, require_member};
 
 /// A data folder without a usable identity, beside devices that have one.
 pub(crate) struct LostDataFolder {

@@ -13,9 +13,9 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use prost::Message;
 use skep_cipher::{DiskKey, Keystream, PREFIX_BYTES, Purpose};
+use skep_devices::durable_file::{FileError, MODE_SECRET};
 
 use super::BackupError;
-use crate::durable_file::{FileError, MODE_SECRET};
 
 const MESSAGE_BYTES_MAX: u32 = 64 << 20;
 

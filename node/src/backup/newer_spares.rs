@@ -3,6 +3,8 @@
 //! Invariant: only positions in the log are compared, so a wrong clock changes nothing.
 
 use skep_cipher::DiskKey;
+use skep_cluster::config::Config;
+use skep_cluster::identity::StoredIdentity;
 use skep_metadata::keys::KeyKind;
 use skep_placement::ids::GroupId;
 use skep_raft::consensus::recovery::stored_states::has_spare_beyond;
@@ -11,8 +13,6 @@ use skep_raft::consensus::replica::snapshot::SnapshotFolder;
 use super::BackupError;
 use super::folder::Backup;
 use super::prepare::read_kinds;
-use crate::config::Config;
-use crate::identity::StoredIdentity;
 use crate::node::device_records;
 use crate::node::metadata::metadata_options;
 

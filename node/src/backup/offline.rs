@@ -3,7 +3,12 @@
 
 use std::path::{Path, PathBuf};
 
+use skep_chunks::clock::System;
 use skep_cipher::DiskKey;
+use skep_cluster::config::Config;
+use skep_cluster::encryption;
+use skep_cluster::identity::{DataFolder, StoredIdentity, require_member};
+use skep_devices::durable_file::FileError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::ids::{DatasourceId, GroupId, Stamp};
@@ -15,11 +20,6 @@ use super::BackupError;
 use super::folder::{BackedUpGroup, Backup};
 use super::lost_data_folder::LostDataFolder;
 use crate::admin_rpc::backup::RowCursor;
-use crate::clock::System;
-use crate::config::Config;
-use crate::durable_file::FileError;
-use crate::encryption;
-use crate::identity::{DataFolder, StoredIdentity, require_member};
 use crate::node::device_records;
 use crate::node::metadata::{METADATA_FOLDER, metadata_options};
 

@@ -9,7 +9,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use rocksdb::Cache;
+use skep_chunks::chunk_rpc::messages::header_to_wire;
+use skep_chunks::clock::System;
 use skep_cipher::DiskKey;
+use skep_cluster::config::{Config, DeviceConfig};
+use skep_cluster::device_folders::{DeviceFolders, weigh};
+use skep_cluster::disks::folder::mount_point;
+use skep_cluster::identity::{DataFolder, MembershipStage, StoredIdentity};
+use skep_cluster::join::client::advertised;
+use skep_cluster::join::service::open_authority;
+use skep_cluster::master_key::MasterKey;
+use skep_cluster::tls::{Authority, NodeCredentials, PeerName};
+use skep_devices::device_store::{
+    DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, identity_of,
+};
+use skep_devices::durable_file;
+use skep_devices::durable_file::{FileError, MODE_PLAIN};
 use skep_metadata::keys::KeyKind;
 use skep_metadata::store::{Changes, MemoryStore, StateStore};
 use skep_metadata::system_view::SystemView;
@@ -22,21 +37,9 @@ use super::folder::Backup;
 use super::inventory::{EXTENSION, InventoryHead, InventoryPage};
 use super::message_file::MessageWriter;
 use super::restore::remove_folder;
-use crate::chunk_rpc::messages::header_to_wire;
-use crate::clock::System;
-use crate::config::{Config, DeviceConfig};
-use crate::device_folders::{DeviceFolders, weigh};
-use crate::device_store::{DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, identity_of};
-use crate::disks::folder::mount_point;
-use crate::durable_file::{self, FileError, MODE_PLAIN};
 use crate::form::device_record;
-use crate::identity::{DataFolder, MembershipStage, StoredIdentity};
-use crate::join::client::advertised;
-use crate::join::service::open_authority;
-use crate::master_key::MasterKey;
 use crate::node::device_records;
 use crate::node::metadata::METADATA_FOLDER;
-use crate::tls::{Authority, NodeCredentials, PeerName};
 
 /// The file that marks a data folder as made by this step.
 pub(super) const MARK: &str = "prepared-for-restore";
@@ -64,7 +67,7 @@ pub(crate) async fn prepare(
     let config = &Config { devices: [&config.devices[..], &added[..]].concat(), ..config.clone() };
     let devices = find_devices(config, cluster)?;
     let key = backup.at_rest().key(&master);
-    crate::encryption::check_devices(config, key.as_ref())?;
+    skep_cluster::encryption::check_devices(config, key.as_ref())?;
     let node = devices.first().ok_or(BackupError::NoDevice)?.1.node;
     let known = view.node(node)?;
     if known.as_ref().is_some_and(|known| known.state() == NodeState::Removed) {

@@ -9,6 +9,11 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
+use skep_chunks::clock::System;
+use skep_cluster::config::Config;
+use skep_cluster::identity::{DataFolder, MembershipStage};
+use skep_devices::durable_file;
+use skep_devices::durable_file::FileError;
 use skep_metadata::state::recovered::LOST_PLACEMENTS_MAX;
 use skep_metadata::state::restored::{self, ChunkCounts, LostVersion, RestoredCluster};
 use skep_metadata::system_view::SystemView;
@@ -23,10 +28,6 @@ use skep_raft::workers::WorkerName;
 use super::BackupError;
 use super::folder::Backup;
 use super::inventory::{self, Inventories, InventoryHead};
-use crate::clock::System;
-use crate::config::Config;
-use crate::durable_file::{self, FileError};
-use crate::identity::{DataFolder, MembershipStage};
 use crate::node::metadata::{METADATA_FOLDER, metadata_options};
 
 const SCRATCH_FOLDER: &str = "restoring";
@@ -57,7 +58,7 @@ impl StagedRestore {
         paused: &[&str],
         mut report: impl FnMut(&str, LostVersion),
     ) -> Result<Self, BackupError> {
-        let key = crate::encryption::node_key(config)?;
+        let key = skep_cluster::encryption::node_key(config)?;
         let folder = DataFolder::lock(&config.node.data_dir)?;
         let identity = folder.identity()?.filter(|found| {
             found.membership == MembershipStage::Joined && backup.inventories().exists()

@@ -10,8 +10,10 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use skep_devices::durable_file;
+use skep_devices::durable_file::{FileError, MODE_PLAIN};
+
 use super::prepare::MARK;
-use crate::durable_file::{self, FileError, MODE_PLAIN};
 
 const UNFINISHED_MARK: &str = "restore-unfinished";
 

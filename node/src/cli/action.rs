@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::ports::{ActionMode, ClusterAction};
+use skep_cluster::admin_wire::CallRestRequest;
+use skep_cluster::cluster_actions::UNFINISHED;
+use skep_ports::{ActionMode, ClusterAction};
 
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
-use crate::admin_wire::CallRestRequest;
 use crate::cli::cluster::progress;
-use crate::cluster_actions::UNFINISHED;
 
 /// The time for an action, which may include probing a node and checking all chunks.
 const ACTION_TIMEOUT: Duration = Duration::from_secs(120);

@@ -20,19 +20,19 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use futures_util::future::try_join_all;
+use skep_chunks::clock::System;
+use skep_cluster::admin_wire::{
+    BackupPage, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
+};
+use skep_cluster::config::Config;
 use skep_placement::ids::GroupId;
 use tonic::{Response, Streaming};
 
 use super::client::Admin;
 use super::errors::CliError;
 use super::{ConfigSource, block_on, output};
-use crate::admin_wire::{
-    BackupPage, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
-};
 use crate::backup::folder::{BackedUpGroup, Backup};
 use crate::backup::offline::{self, OfflineReport};
-use crate::clock::System;
-use crate::config::Config;
 
 /// The time for which the command tries to get mutually consistent snapshots.
 const SNAPSHOTS_WAIT_MAX: Duration = Duration::from_secs(600);
@@ -110,7 +110,7 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
         ));
         return Ok(());
     }
-    let mut backup = Backup::begin(folder, crate::encryption::node_key(&config)?)?;
+    let mut backup = Backup::begin(folder, skep_cluster::encryption::node_key(&config)?)?;
     block_on(download_with_retries(&config, &mut backup))?;
     for group in &backup.groups {
         output::line(format!("{}: {} rows", group.name, group.rows));

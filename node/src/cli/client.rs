@@ -7,6 +7,14 @@ use std::time::Duration;
 
 use clap::Args;
 use futures_util::future::join_all;
+use skep_cluster::admin_wire::admin_client::AdminClient;
+use skep_cluster::config::Config;
+use skep_cluster::identity::require_member;
+use skep_cluster::join::client::root_cause;
+use skep_cluster::peers::diagnosis::Diagnosis;
+use skep_cluster::peers::{channel_to, lookup};
+use skep_cluster::tls::verify::Expected;
+use skep_cluster::tls::{NodeCredentials, NodeTls, authority_file};
 use skep_placement::ids::NodeId;
 use skep_raft::errors::RemovedNode;
 use tonic::transport::Channel;
@@ -14,15 +22,7 @@ use tonic::{Code, Response, Status};
 
 use super::errors::CliError;
 use super::{ConfigSource, block_on, output};
-use crate::admin_wire::admin_client::AdminClient;
 use crate::backup::lost_data_folder::LostDataFolder;
-use crate::config::Config;
-use crate::identity::require_member;
-use crate::join::client::root_cause;
-use crate::peers::diagnosis::Diagnosis;
-use crate::peers::{channel_to, lookup};
-use crate::tls::verify::Expected;
-use crate::tls::{NodeCredentials, NodeTls, authority_file};
 
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -71,7 +71,7 @@ impl Admin {
     pub(super) fn of(config: &Config, address: Option<String>) -> Result<Self, CliError> {
         LostDataFolder::check(config).map_err(CliError::failed)?;
         let identity = require_member(&config.node.data_dir)?;
-        let sealing = crate::encryption::unlock_node(config)?;
+        let sealing = skep_cluster::encryption::unlock_node(config)?;
         let stored = NodeCredentials::load(&config.node.data_dir, sealing.as_ref())?;
         let valid = authority_file::valid_credentials(config, &stored);
         let tls = Arc::new(NodeTls::new(valid.as_ref().unwrap_or(&stored))?);

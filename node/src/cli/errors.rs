@@ -2,14 +2,15 @@
 
 use std::fmt;
 
+use skep_cluster::config::Faults;
+use skep_cluster::encryption::UnlockError;
+use skep_cluster::identity::IdentityError;
+use skep_cluster::master_key::MasterKeyError;
+use skep_cluster::tls::TlsError;
+use skep_devices::durable_file::FileError;
+
 use crate::backup::BackupError;
 use crate::backup::offsite::errors::OffsiteError;
-use crate::config::Faults;
-use crate::durable_file::FileError;
-use crate::encryption::UnlockError;
-use crate::identity::IdentityError;
-use crate::master_key::MasterKeyError;
-use crate::tls::TlsError;
 
 /// The exit code for a failed command.
 const FAILED: u8 = 1;

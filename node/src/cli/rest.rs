@@ -5,9 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::Args;
 use serde_json::{Value, json};
+use skep_cluster::admin_wire::CallRestRequest;
 
 use super::table::{self, Column};
-use crate::admin_wire::CallRestRequest;
 use crate::cli::client::{CALL_TIMEOUT, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::output;

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::Value;
+use skep_cluster::admin_wire::StatusRequest;
+use skep_cluster::status::verdict::StatusVerdict;
 
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
-use crate::admin_wire::StatusRequest;
-use crate::status::verdict::StatusVerdict;
 
 const AFTER_HELP: &str = "\
 Columns:
@@ -62,7 +62,7 @@ pub(super) fn run_check(arguments: &StatusArguments) -> Result<ExitCode, CliErro
     let found = arguments.target.with_admin(async |admin| parse(&status(&admin).await?));
     // The other exit codes are verdicts here.
     let found = found.map_err(|error| CliError::unreachable(error.to_string()))?;
-    let verdict = StatusVerdict::of(&found, crate::clock::System.now_micros() / 1_000_000);
+    let verdict = StatusVerdict::of(&found, skep_chunks::clock::System.now_micros() / 1_000_000);
     let (state, code) = verdict.state();
     let StatusVerdict { critical, warnings } = verdict;
     if arguments.json {
@@ -90,7 +90,7 @@ pub(super) fn run(arguments: &StatusArguments) -> Result<(), CliError> {
             if arguments.json {
                 output::line(&json);
             } else if arguments.brief {
-                let now_seconds = crate::clock::System.now_micros() / 1_000_000;
+                let now_seconds = skep_chunks::clock::System.now_micros() / 1_000_000;
                 output::line(brief::lines(&parse(&json)?, now_seconds).join("\n"));
             } else {
                 show(&parse(&json)?);

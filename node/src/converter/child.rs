@@ -4,8 +4,7 @@ use std::io::{self, Read, Write};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use skep_api::converter::ConverterTask;
-
-use crate::config::MemoryPlan;
+use skep_cluster::config::MemoryPlan;
 
 /// The variable in which the node passes the limit on the heap, in bytes.
 pub(super) const HEAP_VARIABLE: &str = "CONVERTER_HEAP_BYTES";

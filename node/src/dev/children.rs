@@ -7,12 +7,13 @@ use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use skep_cluster::encryption::AtRest;
+use skep_devices::durable_file;
+use skep_devices::durable_file::{FileError, MODE_SECRET};
 use tokio::process::{Child, Command};
 
 use super::plan::{DevPlan, NodePlan};
 use super::{DevError, DevOptions};
-use crate::durable_file::{self, FileError, MODE_SECRET};
-use crate::encryption::AtRest;
 use crate::form::HomeLayout;
 
 /// Prefixes of the environment variables that would contradict the cluster's plan.

@@ -5,9 +5,10 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use skep_devices::durable_file;
+use skep_devices::durable_file::{MODE_PLAIN, MODE_SECRET};
 
 use super::{DevError, DevOptions};
-use crate::durable_file::{self, MODE_PLAIN, MODE_SECRET};
 
 const PLAN_FILE: &str = "dev.json";
 const FORMAT: u32 = 1;
@@ -248,9 +249,9 @@ fn free_port(taken: &[NodePlan]) -> Result<u16, DevError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Config, Overrides};
-    use crate::encryption::AtRest;
     use crate::form::HomeLayout;
+    use skep_cluster::config::{Config, Overrides};
+    use skep_cluster::encryption::AtRest;
 
     fn options(dir: &Path) -> DevOptions {
         DevOptions {

@@ -45,7 +45,7 @@ fn shown(value: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
-    use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus, PoolStatus};
+    use skep_ports::{ClusterStatus, GroupStatus, NodeStatus, PoolStatus};
 
     use super::*;
 

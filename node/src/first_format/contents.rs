@@ -8,6 +8,8 @@ use std::pin::pin;
 
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, stream};
+use skep_chunks::chunk_io::write::encoded::{Encoded, InstanceHeader};
+use skep_cluster::master_key::{MasterKey, SealPurpose};
 use skep_metadata::keys::{ChunkKey, ContentKey, DatasourceKey, ManifestKey, PoolKey, StateKey};
 use skep_metadata::state::limits::{MANIFEST_IN_RECORD_CHUNKS, MANIFEST_PART_CHUNKS};
 use skep_metadata::store::{Family, ReadState, StateError};
@@ -21,8 +23,6 @@ use super::old_records::{OldChunk, OldDatasource, OldManifestPart, require};
 use super::old_shards::{FoundChunk, OldDevice, WantedChunk, read_chunk};
 use super::output::Output;
 use super::rows::{NewRows, all};
-use crate::chunk_io::write::encoded::{Encoded, InstanceHeader};
-use crate::master_key::{MasterKey, SealPurpose};
 
 /// The chunks that are written at once, so that they share the syncs of a device.
 const CHUNKS_IN_FLIGHT: usize = 16;

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::FlockOperation;
 use serde::Deserialize;
+use skep_devices::durable_file;
+use skep_devices::durable_file::FileError;
 use skep_placement::ids::ClusterId;
 
 use super::MigrationError::{self, Refused};
-use crate::durable_file::{self, FileError};
 
 /// The levels below a source that are searched.
 const DEPTH_MAX: usize = 3;

@@ -8,6 +8,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use skep_devices::durable_file;
+use skep_devices::durable_file::FileError;
 use skep_metadata::keys;
 use skep_metadata::store::{Family, ReadState, StateStore};
 use skep_placement::ids::{ClusterId, GroupId, NodeId};
@@ -18,7 +20,6 @@ use skep_raft::types::SnapshotMeta;
 
 use super::MigrationError::{self, Refused};
 use super::old_folders::{OldFolder, children};
-use crate::durable_file::{self, FileError};
 
 /// The first bytes of a log entry that holds commands: its version and its kind.
 const COMMANDS: [u8; 2] = [1, 1];

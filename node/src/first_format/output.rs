@@ -10,6 +10,12 @@ use std::sync::Arc;
 
 use rocksdb::Cache;
 use rustix::fs::FlockOperation;
+use skep_chunks::clock::System;
+use skep_devices::device_store::{
+    DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, ShardRecord,
+};
+use skep_devices::durable_file;
+use skep_devices::durable_file::{FileError, MODE_PLAIN};
 use skep_metadata::store::ReadState;
 use skep_placement::ids::{ClusterId, DeviceId, GroupId, NodeId};
 
@@ -17,9 +23,6 @@ use super::MigrationError::{self, Refused};
 use super::old_folders::{OldFolder, children};
 use crate::admin_rpc::backup::RowCursor;
 use crate::backup::folder::{BackedUpGroup, Backup};
-use crate::clock::System;
-use crate::device_store::{DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, ShardRecord};
-use crate::durable_file::{self, FileError, MODE_PLAIN};
 
 /// The file that marks a folder as written by an unfinished migration.
 const MARK: &str = "skep-migration-unfinished";

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use metrics::gauge;
+use skep_chunks::clock::System;
+use skep_cluster::status::StatusSource;
+use skep_cluster::status::voters::current_replicas;
+use skep_cluster::status::working_voters::{STEADY_LAG_MS_MAX, Voters, voter_nodes};
 use skep_metadata::wire::meta::v1::{GroupRecord, GroupTotals, NodeState};
 use skep_placement::ids::{GroupId, NodeId};
 use skep_raft::consensus::VoterTargets;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 
 use super::names;
-use crate::clock::System;
-use crate::status::StatusSource;
-use crate::status::voters::current_replicas;
-use crate::status::working_voters::{STEADY_LAG_MS_MAX, Voters, voter_nodes};
 use crate::telemetry::number;
 
 /// This node's view of the groups at one moment.

@@ -10,17 +10,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::gauge;
-use skep_api::ports::tolerance::{FailureMargin, ZoneMargin};
-use skep_api::ports::{ClusterStatus, WarningKind, WarningSeverity};
+use skep_chunks::clock::System;
+use skep_cluster::status::StatusSource;
+use skep_cluster::status::verdict::StatusVerdict;
 use skep_placement::ids::NodeId;
+use skep_ports::tolerance::{FailureMargin, ZoneMargin};
+use skep_ports::{ClusterStatus, WarningKind, WarningSeverity};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::names;
-use crate::clock::System;
-use crate::status::StatusSource;
-use crate::status::verdict::StatusVerdict;
 
 /// The number of nodes that report, among those that reach each other.
 const REPORTERS: usize = 3;

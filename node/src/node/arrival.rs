@@ -8,16 +8,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_cluster::admin_wire::GreetRequest;
+use skep_cluster::admin_wire::admin_client::AdminClient;
+use skep_cluster::status::StatusSource;
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::ids::{GroupId, NodeId};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::port::{Port, ReadinessTracker};
-use crate::admin_wire::GreetRequest;
-use crate::admin_wire::admin_client::AdminClient;
 use crate::health::groups::LocalGroups;
-use crate::status::StatusSource;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);

@@ -9,13 +9,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use skep_cluster::join::service::{AuthorityError, open_authority};
+use skep_cluster::master_key::MasterKey;
+use skep_cluster::tls::{Authority, NodeCredentials, NodeTls, TlsError, authority_file, renewal};
 use skep_raft::handle::Metadata;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
-
-use crate::join::service::{AuthorityError, open_authority};
-use crate::master_key::MasterKey;
-use crate::tls::{Authority, NodeCredentials, NodeTls, TlsError, authority_file, renewal};
 
 /// The clock can be stepped at any time, and no new connection works until the next check.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -136,7 +135,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use crate::tls::testing::{CLUSTER, authority, credentials, now};
+    use skep_cluster::tls::testing::{CLUSTER, authority, credentials, now};
     use time::Duration as Days;
 
     /// A fixture that counts attempts to load the authority. The first `failing` attempts fail.
@@ -255,7 +254,7 @@ mod tests {
     fn a_certificate_that_begins_in_1969_is_replaced() {
         let mut rig = rig(0, 0);
         let authority = (rig.renewal.authority)().unwrap();
-        crate::tls::testing::backdate_to_1969(&mut rig.renewal.credentials, &authority);
+        skep_cluster::tls::testing::backdate_to_1969(&mut rig.renewal.credentials, &authority);
         renewal::verify(&rig.renewal.credentials, now()).unwrap_err();
         rig.renewal.renew_if_due(now()).unwrap();
         renewal::verify(&rig.renewal.credentials, now()).unwrap();

@@ -12,18 +12,19 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use skep_cluster::admin_wire::OwnAddressRequest;
+use skep_cluster::admin_wire::admin_client::AdminClient;
+use skep_cluster::node_errors::NodeStartError;
+use skep_cluster::peers::{NodePeers, dial_address};
+use skep_cluster::tls::Alpn;
+use skep_cluster::tls::verify::Expected;
+use skep_devices::durable_file;
+use skep_devices::durable_file::MODE_PLAIN;
 use skep_placement::ids::NodeId;
 use skep_raft::options::Peers;
 use tokio::time::timeout;
 
 use super::NodeBase;
-use crate::admin_wire::OwnAddressRequest;
-use crate::admin_wire::admin_client::AdminClient;
-use crate::durable_file::{self, MODE_PLAIN};
-use crate::node_errors::NodeStartError;
-use crate::peers::{NodePeers, dial_address};
-use crate::tls::Alpn;
-use crate::tls::verify::Expected;
 
 /// The file that marks a refused folder. It holds the address of the other process.
 const MARK_FILE: &str = "refused-copy";

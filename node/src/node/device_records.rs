@@ -6,15 +6,15 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use skep_cluster::config::Config;
+use skep_cluster::device_folders::DeviceFolders;
+use skep_cluster::identity::StoredIdentity;
+use skep_devices::device_store::{RECORDS_FOLDER, original_identity};
+use skep_devices::durable_file;
+use skep_devices::durable_file::{FileError, MODE_PLAIN};
 use skep_placement::ids::BootNumber;
 use skep_raft::log::END_MARK_FILE;
 use skep_raft::options::DeviceFolderList;
-
-use crate::config::Config;
-use crate::device_folders::DeviceFolders;
-use crate::device_store::{RECORDS_FOLDER, original_identity};
-use crate::durable_file::{self, FileError, MODE_PLAIN};
-use crate::identity::StoredIdentity;
 
 const BOOT_FILE: &str = "boot";
 const BOOT_BYTES: u64 = 16;

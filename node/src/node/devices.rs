@@ -5,6 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_cluster::config::DeviceConfig;
+use skep_cluster::device_folders::{DeviceFolder, weigh};
+use skep_cluster::disks::Disks;
+use skep_cluster::disks::folder::check_unused;
+use skep_cluster::disks::openings::{BEING_OPENED, DeviceOpenings, FinishedOpening};
+use skep_cluster::node_errors::NodeStartError;
+use skep_devices::device_store::{DeviceEvent, DeviceStore, OpenProgress};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DeviceId, GroupId};
 use skep_raft::errors::ProposeError;
@@ -13,14 +20,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 use super::NodeBase;
-use crate::config::DeviceConfig;
-use crate::device_folders::{DeviceFolder, weigh};
-use crate::device_store::{DeviceEvent, DeviceStore, OpenProgress};
-use crate::disks::Disks;
-use crate::disks::folder::check_unused;
-use crate::disks::openings::{BEING_OPENED, DeviceOpenings, FinishedOpening};
 use crate::form::device_record;
-use crate::node_errors::NodeStartError;
 
 const DEADLINE: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(300);

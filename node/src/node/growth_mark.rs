@@ -6,14 +6,14 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use skep_cluster::config::DeviceConfig;
+use skep_cluster::identity::StoredIdentity;
+use skep_cluster::known_nodes;
+use skep_cluster::node_errors::NodeStartError;
+use skep_devices::device_store::{GROWTH_MARK_FILE, original_identity};
+use skep_devices::durable_file;
+use skep_devices::durable_file::FileError;
 use skep_placement::ids::NodeId;
-
-use crate::config::DeviceConfig;
-use crate::device_store::{GROWTH_MARK_FILE, original_identity};
-use crate::durable_file::{self, FileError};
-use crate::identity::StoredIdentity;
-use crate::known_nodes;
-use crate::node_errors::NodeStartError;
 
 /// Returns the folders that hold devices of this node. No other folder may be written or believed.
 pub(super) fn own_devices(devices: &[DeviceConfig], own: StoredIdentity) -> Vec<PathBuf> {

@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use skep_chunks::clock::System;
 use skep_cipher::DiskKey;
+use skep_cluster::config::Config;
+use skep_cluster::identity::StoredIdentity;
+use skep_cluster::node_errors::NodeStartError;
 use skep_raft::consensus::replica::rocks::RocksStores;
 use skep_raft::options::MetadataOptions;
 use skep_raft::store::{RocksOptions, RocksShared};
 
-use crate::clock::System;
-use crate::config::Config;
-use crate::identity::StoredIdentity;
-use crate::node_errors::NodeStartError;
 use crate::telemetry::log_queue;
 
 /// The subfolder of the data folder that holds the log and the groups' states.
@@ -35,7 +35,7 @@ pub fn metadata_options(
     key: Option<DiskKey>,
 ) -> Result<MetadataOptions, NodeStartError> {
     let data_dir = config.node.data_dir.join(METADATA_FOLDER);
-    crate::durable_file::create_folder(&data_dir)?;
+    skep_devices::durable_file::create_folder(&data_dir)?;
     let bytes = |count: u64| usize::try_from(count).unwrap_or(usize::MAX);
     let sizes = RocksOptions {
         block_cache_bytes: bytes(config.memory.block_cache_bytes),

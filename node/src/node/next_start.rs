@@ -6,7 +6,13 @@
 
 use std::time::Duration;
 
-use skep_api::ports::Warning;
+use skep_cluster::config::Config;
+use skep_cluster::identity::{IDENTITY_FILE, require_member};
+use skep_cluster::join::secret::JoinSecret;
+use skep_cluster::master_key::MasterKey;
+use skep_cluster::tls::NodeCredentials;
+use skep_cluster::tls::api::ServedCertificate;
+use skep_ports::Warning;
 use skep_raft::handle::Metadata;
 use skep_raft::log::LogPresence;
 use skep_raft::wire::raft::v1::ReplicaStatus;
@@ -15,13 +21,7 @@ use tokio::sync::watch;
 use super::NodeBase;
 use super::metadata::{end_process, log_folder};
 use super::port::ReadinessTracker;
-use crate::config::Config;
-use crate::identity::{IDENTITY_FILE, require_member};
-use crate::join::secret::JoinSecret;
-use crate::master_key::MasterKey;
 use crate::tasks::Tasks;
-use crate::tls::NodeCredentials;
-use crate::tls::api::ServedCertificate;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

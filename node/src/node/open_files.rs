@@ -5,11 +5,10 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use skep_api::limits::ANONYMOUS_SOCKETS;
-
-use crate::config::LimitsConfig;
-use crate::disks::open_files::device_files;
-use crate::node_errors::NodeStartError;
-use crate::rpc_server::STRANGERS_MAX;
+use skep_cluster::config::LimitsConfig;
+use skep_cluster::disks::open_files::device_files;
+use skep_cluster::node_errors::NodeStartError;
+use skep_cluster::rpc_server::STRANGERS_MAX;
 
 /// The lowest limit with which a node starts.
 const LIMIT_MIN: u64 = 4_096;

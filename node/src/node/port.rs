@@ -6,22 +6,22 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use skep_api::converter::ConverterTask;
-use skep_api::error_code::Failure;
 use skep_api::node_port::NodePort;
-use skep_api::ports::outside::OutsideOutages;
-use skep_api::ports::peer_requests::{LiveNodes, PeerRequest};
-use skep_api::ports::protocols::ProtocolMeters;
-use skep_api::ports::{
-    ActionMode, ByteStream, ClusterAction, ClusterStatus, NodeReplacement, PreparedAction, Warning,
-};
+use skep_cluster::cluster_actions::ClusterActions;
+use skep_cluster::master_key::MasterKey;
+use skep_cluster::status::{DetailsSource, StatusSource};
 use skep_metadata::system_view::SystemView;
 use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::NodeId;
+use skep_ports::error_code::Failure;
+use skep_ports::outside::OutsideOutages;
+use skep_ports::peer_requests::{LiveNodes, PeerRequest};
+use skep_ports::protocols::ProtocolMeters;
+use skep_ports::{
+    ActionMode, ByteStream, ClusterAction, ClusterStatus, NodeReplacement, PreparedAction, Warning,
+};
 
-use crate::cluster_actions::ClusterActions;
 use crate::health::MetricsSource;
-use crate::master_key::MasterKey;
-use crate::status::{DetailsSource, StatusSource};
 use crate::tasks::Tasks;
 
 /// How long a successful up-to-date read of the system group keeps the node ready.
@@ -189,13 +189,13 @@ impl Port {
 }
 
 impl NodePort for Port {
-    fn ready(&self) -> skep_api::ports::Readiness {
+    fn ready(&self) -> skep_ports::Readiness {
         let mut reasons = self.readiness.reasons();
         reasons.extend(self.why_no_device_works().map(str::to_owned));
         reasons.extend(self.status.metadata.level_refusal());
         let fault = self.status.metadata.fault_against_serving();
         reasons.extend(fault.map(|fault| format!("this node {fault}")));
-        skep_api::ports::Readiness { ready: reasons.is_empty(), reasons }
+        skep_ports::Readiness { ready: reasons.is_empty(), reasons }
     }
 
     fn disk_key(&self) -> Option<skep_cipher::DiskKey> {
@@ -215,7 +215,7 @@ impl NodePort for Port {
     }
 
     fn converters_max(&self) -> usize {
-        crate::config::MemoryPlan::of_this_process().converters()
+        skep_cluster::config::MemoryPlan::of_this_process().converters()
     }
 
     fn live_nodes(&self) -> LiveNodes {
@@ -250,8 +250,11 @@ impl NodePort for Port {
         })
     }
 
-    fn causes(&self, status: &ClusterStatus) -> Vec<skep_api::ports::WarningCause> {
-        crate::status::causes::of_status(status, crate::clock::System.now_micros() / 1_000_000)
+    fn causes(&self, status: &ClusterStatus) -> Vec<skep_ports::WarningCause> {
+        skep_cluster::status::causes::of_status(
+            status,
+            skep_chunks::clock::System.now_micros() / 1_000_000,
+        )
     }
 
     fn protocols(&self) -> &ProtocolMeters {

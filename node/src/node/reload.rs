@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_cluster::tls::api::ServedCertificate;
 use tokio::signal::unix::Signal;
 use tokio_util::sync::CancellationToken;
-
-use crate::tls::api::ServedCertificate;
 
 /// The files are read instead of watched, which also notices a link that now leads elsewhere.
 const INTERVAL: Duration = Duration::from_secs(5);

@@ -4,14 +4,13 @@
 use std::sync::{Arc, OnceLock};
 
 use futures_util::future::BoxFuture;
+use skep_chunks::chunk_io::Chunks;
+use skep_chunks::chunk_rpc::server::LocalDevices;
+use skep_cluster::rpc_server::ShardConnectionHandler;
+use skep_cluster::tls::socket::{BufferedSocket, SHARD_WRITE_BYTES};
 use skep_placement::ids::NodeId;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
-
-use crate::chunk_io::Chunks;
-use crate::chunk_rpc::server::LocalDevices;
-use crate::rpc_server::ShardConnectionHandler;
-use crate::tls::socket::{BufferedSocket, SHARD_WRITE_BYTES};
 
 /// Serves shards once it is given the devices.
 #[derive(Debug, Default)]

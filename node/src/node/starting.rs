@@ -8,6 +8,20 @@ use skep_api::limits::ERRAND_INTERVAL;
 use skep_api::server::ServerOptions;
 use skep_api::service::bucket_findings;
 use skep_api::service::jobs::worker::Worker;
+use skep_chunks::clock::{ClusterClock, System};
+use skep_cluster::admin_wire::admin_server::AdminServer;
+use skep_cluster::cluster_actions::ClusterActions;
+use skep_cluster::cluster_actions::retiring::RemovalWorker;
+use skep_cluster::disks::Disks;
+use skep_cluster::disks::openings::DeviceOpenings;
+use skep_cluster::disks::watch::DiskWatcher;
+use skep_cluster::encryption::AtRest;
+use skep_cluster::join::service::JoinService;
+use skep_cluster::node_errors::NodeStartError;
+use skep_cluster::peers::stored_answers;
+use skep_cluster::rpc_server::{RpcRouter, RpcServer};
+use skep_cluster::status::{DetailsSource, StatusSource};
+use skep_cluster::upgrade::{LevelGuard, Upgrade};
 use skep_placement::ids::BootNumber;
 use skep_raft::handle::Metadata;
 use tokio::net::TcpListener;
@@ -23,26 +37,12 @@ use super::{
     next_start, upkeep,
 };
 use crate::admin_rpc::{AdminParts, AdminService};
-use crate::admin_wire::admin_server::AdminServer;
 use crate::backup::offsite::limits::CHUNK_MESSAGE_BYTES_MAX;
 use crate::backup::offsite::scheduler::BackupScheduler;
-use crate::clock::{ClusterClock, System};
-use crate::cluster_actions::ClusterActions;
-use crate::cluster_actions::retiring::RemovalWorker;
-use crate::disks::Disks;
-use crate::disks::openings::DeviceOpenings;
-use crate::disks::watch::DiskWatcher;
-use crate::encryption::AtRest;
 use crate::health::MetricsSource;
 use crate::health::reported_status::ReportedStatus;
-use crate::join::service::JoinService;
-use crate::node_errors::NodeStartError;
-use crate::peers::stored_answers;
-use crate::rpc_server::{RpcRouter, RpcServer};
-use crate::status::{DetailsSource, StatusSource};
 use crate::storage::{Storage, StorageOptions};
 use crate::tasks::Tasks;
-use crate::upgrade::{LevelGuard, Upgrade};
 
 /// A partly started node: its metadata groups are running and served on the RPC port.
 pub(super) struct StartingNode {

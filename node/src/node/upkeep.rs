@@ -4,6 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use skep_chunks::clock::System;
+use skep_cluster::config::{Config, DeviceConfig};
+use skep_cluster::identity::{DataFolder, StoredIdentity};
+use skep_cluster::peers::AddressBook;
+use skep_cluster::rpc_server::Admission;
+use skep_cluster::tls::{NodeTls, renewal};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, GroupId, NodeId};
 use skep_raft::errors::{ProposeError, REMOVED};
@@ -14,13 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::port::ReadinessTracker;
 use super::{Addresses, growth_mark};
-use crate::clock::System;
-use crate::config::{Config, DeviceConfig};
-use crate::identity::{DataFolder, StoredIdentity};
-use crate::peers::AddressBook;
-use crate::rpc_server::Admission;
 use crate::telemetry::{self, Metrics, UPKEEP_INTERVAL};
-use crate::tls::{NodeTls, renewal};
 
 const DEADLINE: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -123,7 +123,7 @@ pub(super) fn boot_registration(
         boot: identity.boot.0,
         api_address: config.api.advertise.clone().unwrap_or_else(|| addresses.api.to_string()),
         rpc_address: config.rpc.advertise.clone().unwrap_or_else(|| addresses.rpc.to_string()),
-        version: crate::upgrade::version(),
+        version: skep_cluster::upgrade::version(),
         api_scheme: config.api_scheme().to_owned(),
         process: process.to_vec().into(),
     }

@@ -1,13 +1,13 @@
 //! Builds an admin service outside the crate `skep`, as a program that embeds a node would.
 
 use skep::admin_rpc::{AdminParts, AdminService};
-use skep::admin_wire::admin_server::Admin;
-use skep::admin_wire::{DebugSegmentRequest, ListUsersRequest};
-use skep::config::{Config, Overrides};
-use skep::encryption::AtRest;
 use skep::form::{FormOptions, HomeLayout, form};
 use skep::node::Node;
-use skep::rpc_server::PeerIdentity;
+use skep_cluster::admin_wire::admin_server::Admin;
+use skep_cluster::admin_wire::{DebugSegmentRequest, ListUsersRequest};
+use skep_cluster::config::{Config, Overrides};
+use skep_cluster::encryption::AtRest;
+use skep_cluster::rpc_server::PeerIdentity;
 use skep_placement::ids::NodeId;
 use tonic::Request;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use skep::master_key::MasterKey;
+use skep_cluster::master_key::MasterKey;
 use tempfile::TempDir;
 
 use super::said;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use skep_api::ports::drain_estimate::DrainEstimate;
-use skep_api::ports::growth::{StorageGrowth, UsageHistory};
-use skep_api::ports::protocols::ProtocolMeters;
-use skep_api::ports::tolerance::Tolerance;
-use skep_api::ports::{
+use skep_ports::drain_estimate::DrainEstimate;
+use skep_ports::growth::{StorageGrowth, UsageHistory};
+use skep_ports::protocols::ProtocolMeters;
+use skep_ports::tolerance::Tolerance;
+use skep_ports::{
     ClusterStatus, DatasourceStatus, DeviceStatus, GroupStatus, NodeSetup, NodeStatus, PoolStatus,
     TransferStatus, WorkerStatus,
 };

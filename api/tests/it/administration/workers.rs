@@ -5,8 +5,8 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
-use skep_api::ports::{ProgressStatus, WorkerStatus};
 use skep_metadata::wire::meta::v1::WorkerSettings;
+use skep_ports::{ProgressStatus, WorkerStatus};
 use skep_raft::workers::{Progress, WorkerHandle, WorkerName, WorkerReport, Workers};
 
 fn set(workers: &Workers, settings: WorkerSettings) {

@@ -9,16 +9,14 @@ use futures_util::TryStreamExt;
 use futures_util::future::BoxFuture;
 use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::converter::ConverterTask;
-use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::node_port::NodePort;
-use skep_api::ports::outside::OutsideOutages;
-use skep_api::ports::peer_requests::{LiveNodes, PeerRequest};
-use skep_api::ports::protocols::ProtocolMeters;
-use skep_api::ports::{
-    ByteStream, ClusterAction, ClusterStatus, NodeStatus, PreparedAction, Readiness,
-};
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::NodeId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::outside::OutsideOutages;
+use skep_ports::peer_requests::{LiveNodes, PeerRequest};
+use skep_ports::protocols::ProtocolMeters;
+use skep_ports::{ByteStream, ClusterAction, ClusterStatus, NodeStatus, PreparedAction, Readiness};
 
 use super::{Node, OsRandom};
 
@@ -67,7 +65,7 @@ impl NodePort for FakePort {
         self.outages.clone()
     }
 
-    fn causes(&self, _status: &ClusterStatus) -> Vec<skep_api::ports::WarningCause> {
+    fn causes(&self, _status: &ClusterStatus) -> Vec<skep_ports::WarningCause> {
         Vec::new()
     }
 
@@ -83,7 +81,7 @@ impl NodePort for FakePort {
         &'a self,
         _view: &'a SystemView,
         _action: ClusterAction,
-        _mode: skep_api::ports::ActionMode,
+        _mode: skep_ports::ActionMode,
     ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
         Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "the test node has no hardware")) })
     }
@@ -91,8 +89,8 @@ impl NodePort for FakePort {
     fn prepare_replacement<'a>(
         &'a self,
         _view: &'a SystemView,
-        _replacement: skep_api::ports::NodeReplacement,
-        _mode: skep_api::ports::ActionMode,
+        _replacement: skep_ports::NodeReplacement,
+        _mode: skep_ports::ActionMode,
     ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
         Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "the test node has no hardware")) })
     }

@@ -35,10 +35,8 @@ impl Node {
         let ((began, has_begun), (guard, end)) = (oneshot::channel(), mpsc::channel());
         let stall = Stall { prefix: format!("{group}-"), began, end };
         *self.stores.stall.lock().expect("no store panicked") = Some(stall);
-        let (metadata, deadline) = (
-            self.metadata.clone(),
-            Instant::now() + skep_api::ports::limits::TRANSFER_METADATA_WAIT,
-        );
+        let (metadata, deadline) =
+            (self.metadata.clone(), Instant::now() + skep_ports::limits::TRANSFER_METADATA_WAIT);
         tokio::spawn(async move { metadata.propose(group, Command::default(), deadline).await });
         timeout_at(deadline, has_begun).await.expect("an entry is applied").expect("it stalls");
         guard

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use skep_api::ports::Clock;
 use skep_metadata::wire::meta::v1::{
     AdvanceHorizon, Command, ContentCommand, ExpireTokens, IdentityCommand, PruneHistory, command,
     content_command, identity_command, tree_command,
 };
 use skep_placement::ids::GroupId;
+use skep_ports::Clock;
 
 use crate::harness::{Node, now_micros};
 

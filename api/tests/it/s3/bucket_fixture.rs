@@ -4,12 +4,12 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use skep_api::auth::rights::Authorized;
-use skep_api::error_code::Failure;
-use skep_api::ports::ClusterStatus;
 use skep_api::request::context::RequestContext;
 use skep_api::service::bucket_findings;
 use skep_api::service::history::restore::RestorePoint;
 use skep_api::service::history::restore::operator::{OperatorRestore, RestoreOutcome};
+use skep_ports::ClusterStatus;
+use skep_ports::error_code::Failure;
 
 use super::key_setup::{set_up, start};
 use super::{Office, request};

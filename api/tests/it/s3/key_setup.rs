@@ -8,12 +8,12 @@ use ring::hmac;
 use serde_json::json;
 use skep_api::auth::rights::Authorized;
 use skep_api::request::context::RequestContext;
-use skep_api::secret::Secret;
 use skep_api::service::{KeySetup, set_up_key};
 use skep_metadata::wire::meta::v1::{
     ClusterCommand, CreateDatasource, Profile, cluster_command, command,
 };
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::secret::Secret;
 
 use super::{Office, request, texts_of};
 use crate::harness::{TestResponse, now_micros};

@@ -1,7 +1,7 @@
 //! Tests that restores and hand-overs treat a public bucket like a link.
 
 use serde_json::{Value, json};
-use skep_api::error_code::ErrorCode;
+use skep_ports::error_code::ErrorCode;
 
 use super::bucket_fixture::restore_of;
 use super::key_setup::signed;

@@ -4,10 +4,10 @@ use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
 use skep_api::auth::rights::Authorized;
-use skep_api::error_code::ErrorCode;
 use skep_api::request::context::RequestContext;
 use skep_api::service::history::restore::RestorePoint;
 use skep_api::service::history::restore::operator::OperatorRestore;
+use skep_ports::error_code::ErrorCode;
 
 use super::key_setup::{set_up, start};
 use super::{Office, request, texts_of};

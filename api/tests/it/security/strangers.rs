@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use skep_api::app::AppOptions;
 use skep_api::auth::token::form_proof;
 use skep_api::limits;
-use skep_api::secret::Secret;
+use skep_ports::secret::Secret;
 use zip::write::SimpleFileOptions;
 
 use super::{Office, always, deny, when};

@@ -6,7 +6,6 @@ use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
 use skep_api::auth::rights::Authorized;
-use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::request::context::RequestContext;
 use skep_api::service::history::restore::RestorePoint;
 use skep_api::service::history::restore::operator::{OperatorRestore, RestoreOutcome};
@@ -14,6 +13,7 @@ use skep_metadata::wire::meta::v1::{
     CreateJob, JobCommand, JobRecord, JobState, command, job_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{Office, PLAN, PLANS};
 use crate::harness::{Node, now_micros};

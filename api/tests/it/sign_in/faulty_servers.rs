@@ -10,7 +10,7 @@ use std::time::Duration;
 use axum::body::Body;
 use http::Request;
 use serde_json::{Value, json};
-use skep_api::ports::outside::{ExchangeFault, contain};
+use skep_ports::outside::{ExchangeFault, contain};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 

@@ -217,7 +217,7 @@ fn no_protobuf_field_has_gone_or_changed() {
         let frozen = workspace().join(format!("raft/metadata/proto/level-{level}.txt"));
         assert_includes(&stored, &frozen);
     }
-    let folders = ["raft/proto", "node/proto", "node/frames/proto"].into_iter();
+    let folders = ["raft/proto", "node/cluster/proto", "node/frames/proto"].into_iter();
     let calls = folders.flat_map(|folder| declarations(&source().join(folder))).collect();
     assert_kept("calls.txt", &calls);
 }

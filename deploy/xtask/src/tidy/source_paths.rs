@@ -53,7 +53,8 @@ mod tests {
     use super::*;
 
     fn reported_lines(text: &str) -> Vec<usize> {
-        let files = [file("docs/a.md", text), file("node/src/workers/repair.rs", "// `gone.rs`")];
+        let files =
+            [file("docs/a.md", text), file("node/chunks/src/workers/repair.rs", "// `gone.rs`")];
         let exists = |path: &str| ["node", "node/src", "node/a.png"].contains(&path);
         check(&files, exists).iter().map(|finding| finding.line).collect()
     }
@@ -61,7 +62,7 @@ mod tests {
     #[test]
     fn existing_paths_and_other_code_pass() {
         for text in [
-            "`node/src/workers/repair.rs`, `workers/repair.rs` and `repair.rs`",
+            "`node/chunks/src/workers/repair.rs`, `workers/repair.rs` and `repair.rs`",
             "`node/src`, `node/a.png` and `node/ui/dist`",
             "`io/photos/`, `/etc/gone.rs`, `.rs`, `node/*.rs` and `cat gone.rs`",
             "`node/level-N.txt` and `node/VERSION/a.rs`",

@@ -14,6 +14,7 @@ use std::pin::pin;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use prost::Message;
+use skep_cluster::admin_wire::BackupPage;
 use skep_metadata::store::{Changes, Direction, Family, StateError, StateStore};
 use skep_metadata::wire::meta::v1::ChunkRecord;
 use skep_placement::chunk::ChunkChecksum;
@@ -28,7 +29,6 @@ use super::pack::{self, Pack, PackedBlob};
 use super::scratch::ScratchFolder;
 use super::target::{BackupTarget, DAMAGED, PACKS};
 use super::work_meter::WorkMeter;
-use crate::admin_wire::BackupPage;
 
 /// Maps the name of a pack to its [`Pack`].
 const BY_PACK: Family = Family::Meta;

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::{Certificate, ClientOptions};
 use serde::{Deserialize, Serialize};
+use skep_devices::durable_file::FileError;
 
 use super::errors::OffsiteError;
 use super::key::BackupKey;
 use super::limits::TRANSFER_DEADLINE;
-use crate::durable_file::FileError;
 
 /// The prefix of all variables.
 pub(super) const PREFIX: &str = "AWS_";

@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
-use skep_api::ports::outside::ExchangeFault;
+use skep_devices::durable_file::FileError;
 use skep_metadata::store::StateError;
 use skep_placement::ids::ClusterId;
+use skep_ports::outside::ExchangeFault;
 
 use crate::backup::BackupError;
-use crate::durable_file::FileError;
 
 /// A failure of a command on a backup target.
 #[derive(Debug, thiserror::Error)]

@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use futures_util::TryStreamExt;
 use futures_util::future::try_join_all;
 use serde::Serialize;
+use skep_devices::durable_file;
+use skep_devices::durable_file::FileError;
 use skep_metadata::keys::{CurrentKey, VersionKey};
 use skep_metadata::state::read;
 use skep_metadata::store::{Changes, Direction, Family, ReadState, StateStore};
@@ -26,7 +28,6 @@ use super::manifest::BackupManifest;
 use super::plain_file::{PlainFile, child_path};
 use super::work_meter::WorkMeter;
 use crate::backup::restore::remove_folder;
-use crate::durable_file::{self, FileError};
 
 /// The scratch database of the one group that is loaded.
 const GROUP_DATABASE: &str = "group";

@@ -12,7 +12,15 @@ use std::sync::Arc;
 use futures_util::TryStreamExt;
 use prost::Message;
 use rocksdb::Cache;
+use skep_chunks::clock::System;
 use skep_cipher::DiskKey;
+use skep_cluster::admin_wire::BackupPage;
+use skep_cluster::config::Config;
+use skep_devices::device_store::{
+    DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, identity_of, is_vacant,
+};
+use skep_devices::durable_file;
+use skep_devices::durable_file::FileError;
 use skep_metadata::keys::{ClusterKey, NodeKey};
 use skep_metadata::state::restored::WORKERS_AWAITING_CONTENTS;
 use skep_metadata::store::StateError;
@@ -26,17 +34,10 @@ use super::key_change::KeyChange;
 use super::manifest::BackupManifest;
 use super::pages::{decode, is_of_kind};
 use super::work_meter::WorkMeter;
-use crate::admin_wire::BackupPage;
 use crate::backup::folder::{BackedUpGroup, Backup};
 use crate::backup::prepare::{MARK, cluster_map, lock_unused, prepare};
 use crate::backup::restore::StagedRestore;
 use crate::backup::{BackupError, unfinished_restore};
-use crate::clock::System;
-use crate::config::Config;
-use crate::device_store::{
-    DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, identity_of, is_vacant,
-};
-use crate::durable_file::{self, FileError};
 
 /// The workers that act outside the cluster. They stay paused until an operator resumes them.
 pub(crate) const OUTWARD_WORKERS: [WorkerName; 3] =

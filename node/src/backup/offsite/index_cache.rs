@@ -12,15 +12,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use object_store::ObjectMeta;
+use skep_chunks::clock::System;
+use skep_cluster::tls::authority::hex;
+use skep_devices::durable_file;
 use skep_metadata::store::{Changes, Direction, Family, StateError, StateStore};
 use skep_placement::chunk::hash;
 use skep_raft::store::{RocksOptions, RocksShared, RocksStore};
 
 use super::limits::{INDEX_CACHE_UNUSED_MAX, INDEXES_READ_AGAIN};
 use super::target::BackupTarget;
-use crate::clock::System;
-use crate::durable_file;
-use crate::tls::authority::hex;
 
 const FOLDER: &str = "skep-pack-indexes";
 const LOCK: &str = "lock";

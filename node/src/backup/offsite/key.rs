@@ -6,13 +6,12 @@
 
 use bytes::Bytes;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use skep_chunks::clock::System;
+use skep_cluster::master_key::MasterKey;
+use skep_cluster::tls::authority::hex;
 use skep_metadata::wire::meta::v1::ChunkRecord;
 use skep_placement::chunk::{derive_key, hash, keyed_hash};
 use zeroize::Zeroizing;
-
-use crate::clock::System;
-use crate::master_key::MasterKey;
-use crate::tls::authority::hex;
 
 pub(super) const SALT_BYTES: usize = 16;
 

@@ -10,6 +10,10 @@ use bytes::Bytes;
 use prost::Message;
 use serde::Serialize;
 use skep_api::auth::resealing::Resealer;
+use skep_chunks::clock::System;
+use skep_cluster::admin_wire::BackupPage;
+use skep_cluster::master_key::{MasterKey, SealPurpose};
+use skep_cluster::tls::Authority;
 use skep_metadata::keys::{
     ClusterKey, ConnectorKey, FactorsKey, MailKey, MailSettingsKey, OidcKey, SignInRulesKey,
     StateKey, TokenKey, UserKey, WebhookKey,
@@ -19,11 +23,7 @@ use skep_placement::ids::{ClusterId, RecordId};
 use time::OffsetDateTime;
 
 use super::pages::{decode, is_of_kind};
-use crate::admin_wire::BackupPage;
 use crate::backup::BackupError;
-use crate::clock::System;
-use crate::master_key::{MasterKey, SealPurpose};
-use crate::tls::Authority;
 
 /// The secrets that stay valid, although a holder of the old key may know them.
 #[derive(Debug, Default, Serialize)]

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-
-use crate::disks::file_system::number;
-use crate::disks::folder::resolved;
-use crate::durable_file::{self, FileError, MODE_PLAIN};
+use skep_cluster::disks::file_system::number;
+use skep_cluster::disks::folder::resolved;
+use skep_devices::durable_file;
+use skep_devices::durable_file::{FileError, MODE_PLAIN};
 
 const FILE: &str = "backup-targets.json";
 const FILE_BYTES_MAX: u64 = 16 << 20;

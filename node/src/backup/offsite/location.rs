@@ -85,7 +85,7 @@ impl TargetLocation {
             }
             Self::Folder(folder) => TargetStore::in_folder(folder).map_err(failed),
             Self::Bucket { name, prefix } => {
-                let _already_there = (*crate::tls::provider()).clone().install_default();
+                let _already_there = (*skep_cluster::tls::provider()).clone().install_default();
                 let builder = credentials.builder()?.with_bucket_name(name.clone());
                 TargetStore::in_bucket(builder, prefix).map_err(failed)
             }

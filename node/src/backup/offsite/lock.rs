@@ -9,13 +9,13 @@ use std::time::SystemTime;
 
 use futures_util::TryStreamExt;
 use object_store::{ObjectMeta, PutPayload};
+use skep_chunks::clock::System;
+use skep_cluster::tls::authority::hex;
 use tokio::time::{sleep, timeout};
 
 use super::errors::OffsiteError;
 use super::limits::{ANSWER_DEADLINE, ANSWERS_NEEDED, LOCK_LEASE, LOCK_RENEWAL};
 use super::target::{BackupTarget, LOCKS};
-use crate::clock::System;
-use crate::tls::authority::hex;
 
 /// The command that holds a lock.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, StatxFlags, statfs, statx};
+use skep_cluster::config::Config;
+use skep_cluster::disks::file_system::is_shared;
+use skep_cluster::identity;
+use skep_devices::device_store;
 
 use super::location::TargetLocation;
-use crate::config::Config;
-use crate::disks::file_system::is_shared;
-use crate::{device_store, identity};
 
 /// The types that `statfs` reports for tmpfs, ramfs and overlayfs.
 const EPHEMERAL_TYPES: [u32; 3] = [0x0102_1994, 0x8584_58f6, 0x794c_7630];

@@ -7,16 +7,17 @@
 
 use std::path::Path;
 
+use skep_chunks::clock::System;
+use skep_cluster::config::Config;
+use skep_cluster::master_key::{MasterKey, MasterKeyError};
+use skep_cluster::tls::authority::hex;
+use skep_devices::durable_file;
+use skep_devices::durable_file::{FileError, MODE_PLAIN, MODE_SECRET};
 use skep_placement::ids::ClusterId;
 use zeroize::Zeroizing;
 
 use crate::backup::prepare::lock_unused;
 use crate::backup::{BackupError, unfinished_restore};
-use crate::clock::System;
-use crate::config::Config;
-use crate::durable_file::{self, FileError, MODE_PLAIN, MODE_SECRET};
-use crate::master_key::{MasterKey, MasterKeyError};
-use crate::tls::authority::hex;
 
 /// The file in the data folder that holds the new cluster id. It is written before the key.
 const DRAWN_ID: &str = "restored-as";

@@ -7,6 +7,8 @@ use std::ops::Range;
 use bytes::Bytes;
 use object_store::{ObjectMeta, PutPayload};
 use prost::Message;
+use skep_chunks::clock::System;
+use skep_cluster::tls::authority::hex;
 use tokio::task::JoinSet;
 
 use super::errors::OffsiteError;
@@ -14,8 +16,6 @@ use super::index_cache::IndexCache;
 use super::key::SALT_BYTES;
 use super::limits::PACK_BYTES;
 use super::target::{BackupTarget, PACKS};
-use crate::clock::System;
-use crate::tls::authority::hex;
 
 const ID_BYTES: usize = 16;
 

@@ -3,13 +3,13 @@
 //! A row decides by itself if it ends a page, so a changed row changes only the page around it.
 
 use prost::Message;
+use skep_cluster::admin_wire::{BackupPage, BackupRow};
 use skep_metadata::keys::{ChunkKey, StateKey};
 use skep_metadata::store::{Family, StateError};
 use skep_metadata::wire::meta::v1::ChunkRecord;
 use skep_placement::chunk::hash;
 
 use super::limits::{PAGE_BYTES_MAX, PAGE_BYTES_MEAN};
-use crate::admin_wire::{BackupPage, BackupRow};
 
 /// The page that is being filled.
 #[derive(Default)]

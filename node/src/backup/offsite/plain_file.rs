@@ -8,6 +8,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use skep_chunks::chunk_io::instance_id;
+use skep_chunks::clock::System;
+use skep_cluster::tls::authority::hex;
+use skep_devices::durable_file::FileError;
 use skep_metadata::keys::{self, ChunkKey, ContentKey, ManifestKey, StateKey};
 use skep_metadata::state::limits::MANIFEST_PART_CHUNKS;
 use skep_metadata::state::read;
@@ -18,10 +22,6 @@ use skep_placement::ids::{ChunkId, ContentId};
 use super::catalog::Catalog;
 use super::errors::OffsiteError;
 use super::work_meter::WorkMeter;
-use crate::chunk_io::instance_id;
-use crate::clock::System;
-use crate::durable_file::FileError;
-use crate::tls::authority::hex;
 
 /// The longest name that Linux allows. Skep counts characters instead.
 const NAME_BYTES_MAX: usize = 255;

@@ -9,6 +9,8 @@ use std::path::Path;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
+use skep_devices::durable_file;
+use skep_devices::durable_file::FileError;
 
 use super::catalog::{BlobMark, Catalog};
 use super::errors::OffsiteError;
@@ -21,7 +23,6 @@ use super::retention::BackupRetention;
 use super::target::{BACKUPS, DAMAGED, PACKS};
 use super::verify::trace;
 use super::work_meter::WorkMeter;
-use crate::durable_file::{self, FileError};
 
 /// The changes that `prune` makes.
 #[derive(Debug, Default, Serialize)]

@@ -15,12 +15,12 @@ use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
     HttpResponseBody, HttpService, ReqwestConnector,
 };
+use skep_chunks::clock::System;
 use tokio::time::{Instant, sleep};
 
 use super::bounded_http::exchange;
 use super::errors::{element, root_cause};
 use super::limits::{FIRST_CONTACT_WAIT, OUTAGE_WAIT, SIGNATURE_AGE_MAX};
-use crate::clock::System;
 
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);

@@ -5,6 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use prost::Message;
+use skep_chunks::chunk_io::{instance_id, instance_record};
+use skep_cluster::admin_wire::BackupPage;
+use skep_cluster::encryption::AtRest;
 use skep_metadata::wire::meta::v1::{ChunkRecord, PlacedChunk};
 use skep_placement::ids::GroupId;
 use tokio::task::yield_now;
@@ -18,10 +21,7 @@ use super::manifest::{BackupManifest, BackupNumber, BackupSummary, ManifestGroup
 use super::pack::PackWriter;
 use super::pages::{self, PageCutter};
 use super::work_meter::WorkMeter;
-use crate::admin_wire::BackupPage;
 use crate::backup::folder::{BackedUpGroup, Backup};
-use crate::chunk_io::{instance_id, instance_record};
-use crate::encryption::AtRest;
 
 /// The cluster from which a run reads.
 pub(crate) trait ChunkSupply {

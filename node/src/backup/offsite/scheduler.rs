@@ -10,11 +10,18 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use skep_api::ports::outside::OutsideServer;
+use skep_chunks::chunk_io::limits::BACKGROUND_DEADLINE;
+use skep_chunks::clock::cluster_now;
+use skep_cluster::cluster_actions::ClusterActions;
+use skep_cluster::config::Config;
+use skep_cluster::master_key::MasterKey;
+use skep_cluster::status::backup;
+use skep_cluster::writable::{UnwritableFolder, check_writable};
 use skep_metadata::state::limits::{BACKUP_LEASE_SECONDS, BACKUP_TEXT_BYTES_MAX};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{BackupSchedule, EndBackup, backup_command};
 use skep_placement::ids::GroupId;
+use skep_ports::outside::OutsideServer;
 use skep_raft::workers::WorkerName;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child, Command};
@@ -26,14 +33,7 @@ use super::key::BackupKey;
 use super::limits::SILENT_RUN_WAIT;
 use super::location::TargetLocation;
 use super::target::{BACKUPS, LOCKS, PACKS};
-use crate::chunk_io::limits::BACKGROUND_DEADLINE;
-use crate::clock::cluster_now;
-use crate::cluster_actions::ClusterActions;
-use crate::config::Config;
 use crate::converter::own_binary;
-use crate::master_key::MasterKey;
-use crate::status::backup;
-use crate::writable::{UnwritableFolder, check_writable};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// The time in which a run may release its lock after its schedule has been replaced.

@@ -6,7 +6,11 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
+use skep_chunks::clock::System;
 use skep_cipher::DiskKey;
+use skep_cluster::tls::authority::hex;
+use skep_devices::durable_file;
+use skep_devices::durable_file::FileError;
 use skep_metadata::store::StateError;
 use skep_raft::consensus::replica::snapshot::SnapshotFolder;
 use skep_raft::store::{RocksOptions, RocksShared, RocksStore};
@@ -14,9 +18,6 @@ use skep_raft::store::{RocksOptions, RocksShared, RocksStore};
 use super::errors::OffsiteError;
 use crate::backup::BackupError;
 use crate::backup::folder::Backup;
-use crate::clock::System;
-use crate::durable_file::{self, FileError};
-use crate::tls::authority::hex;
 
 const PREFIX: &str = "skep-scratch-";
 const LOCK: &str = "skep-scratch.lock";

@@ -10,7 +10,9 @@ use futures_util::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
 use serde::{Deserialize, Serialize};
-use skep_api::ports::outside::contain;
+use skep_cluster::master_key::MasterKey;
+use skep_devices::durable_file;
+use skep_ports::outside::contain;
 use tokio::time::Instant;
 
 use super::credentials::BucketCredentials;
@@ -23,8 +25,6 @@ use super::limits::{
 use super::location::TargetLocation;
 use super::manifest::BackupManifest;
 use super::store::TargetStore;
-use crate::durable_file;
-use crate::master_key::MasterKey;
 
 /// The folder of the manifests.
 pub(super) const BACKUPS: &str = "backups";

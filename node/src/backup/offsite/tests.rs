@@ -8,6 +8,8 @@ mod wrong_answers;
 
 use proptest::prelude::{ProptestConfig, any, prop_assert, prop_assert_eq, proptest};
 use proptest::test_runner::RngSeed;
+use skep_cluster::admin_wire::{BackupPage, BackupRow};
+use skep_cluster::master_key::MasterKey;
 use skep_placement::ids::ClusterId;
 
 use super::credentials::BucketCredentials;
@@ -18,8 +20,6 @@ use super::manifest::{BackupNumber, BackupSummary, ListedBackup};
 use super::pages::PageCutter;
 use super::plain_file::child_path;
 use super::retention::BackupRetention;
-use crate::admin_wire::{BackupPage, BackupRow};
-use crate::master_key::MasterKey;
 
 fn key(byte: u8) -> BackupKey {
     BackupKey::of(&MasterKey::from_bytes(ClusterId([1; 16]), &[byte; 32]).unwrap())

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::PutPayload;
 use serde::Serialize;
+use skep_chunks::clock::System;
 
 use super::catalog::{BlobMark, Catalog};
 use super::errors::OffsiteError;
@@ -16,7 +17,6 @@ use super::pack::{self, Pack};
 use super::pages;
 use super::target::{BackupTarget, DAMAGED};
 use super::work_meter::WorkMeter;
-use crate::clock::System;
 
 /// The result of a verification.
 #[derive(Debug, Default, Serialize)]

@@ -4,14 +4,15 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use skep_cluster::master_key::MasterKey;
+use skep_devices::durable_file;
+use skep_devices::durable_file::FileError;
 
 use crate::backup::offsite::credentials::BucketCredentials;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::target::{BackupTarget, IfNew};
 use crate::cli::ConfigSource;
 use crate::cli::errors::CliError;
-use crate::durable_file::{self, FileError};
-use crate::master_key::MasterKey;
 
 const FILE_BYTES_MAX: u64 = 64 << 10;
 

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
-use skep_api::ports::Warning;
+use skep_cluster::admin_wire::offsite_request::What;
+use skep_cluster::admin_wire::{OffsiteRequest, PlanBackupRequest};
 use skep_metadata::wire::meta::v1::{BackupCommand, PlacedChunk, backup_command};
 use skep_placement::ids::GroupId;
+use skep_ports::Warning;
 use skep_raft::workers::WorkerName;
 
-use crate::admin_wire::offsite_request::What;
-use crate::admin_wire::{OffsiteRequest, PlanBackupRequest};
 use crate::backup::offsite::run::ChunkSupply;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;

@@ -5,6 +5,9 @@
 
 use std::path::Path;
 
+use skep_cluster::config::Config;
+use skep_cluster::disks::file_system::is_shared;
+use skep_cluster::master_key::MasterKey;
 use skep_raft::workers::WorkerName;
 
 use super::access::TargetOptions;
@@ -18,9 +21,6 @@ use crate::backup::offsite::target::{BackupTarget, IfNew};
 use crate::cli::errors::CliError;
 use crate::cli::output;
 use crate::cli::setup::key;
-use crate::config::Config;
-use crate::disks::file_system::is_shared;
-use crate::master_key::MasterKey;
 
 pub(super) const SHEET_NOTE: &str = "\
 nobody can restore a backup without the recovery sheet; print it with `skep key export`, and keep \

@@ -12,6 +12,10 @@ use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use prost::Message;
 use serde::Serialize;
+use skep_cluster::admin_wire::offsite_request::What;
+use skep_cluster::admin_wire::{OffsiteRequest, PlanBackupRequest};
+use skep_cluster::config::Config;
+use skep_cluster::master_key::MasterKey;
 use skep_metadata::wire::meta::v1::{
     ChunkRecord, FinishRestore, PlacedChunk, RepairPage, RepairQuery, backup_command,
 };
@@ -21,8 +25,6 @@ use tokio::sync::Semaphore;
 use super::access::{TargetOptions, read_sheet};
 use super::calls::{BackupCalls, command, request};
 use super::destination;
-use crate::admin_wire::offsite_request::What;
-use crate::admin_wire::{OffsiteRequest, PlanBackupRequest};
 use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::catalog::wanted::WantedChunk;
 use crate::backup::offsite::first_node::OUTWARD_WORKERS;
@@ -32,8 +34,6 @@ use crate::backup::offsite::work_meter::WorkMeter;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, output};
-use crate::config::Config;
-use crate::master_key::MasterKey;
 
 const FIRST_PAGE: RepairQuery = RepairQuery { after: None, limit: 1_000 };
 /// The number of chunks that the node stores at once, and their total size.

@@ -3,6 +3,9 @@
 use std::path::Path;
 
 use serde_json::json;
+use skep_cluster::config::Config;
+use skep_cluster::encryption::AtRest;
+use skep_cluster::master_key::MasterKey;
 
 use super::access::{TargetOptions, read_sheet};
 use super::display::moment;
@@ -18,9 +21,6 @@ use crate::backup::offsite::work_meter::WorkMeter;
 use crate::backup::offsite::{first_node, new_key, verify};
 use crate::cli::errors::CliError;
 use crate::cli::output;
-use crate::config::Config;
-use crate::encryption::AtRest;
-use crate::master_key::MasterKey;
 
 const NEXT_STEPS: &str = "
 The metadata is restored. Next:
@@ -66,7 +66,7 @@ impl OffsiteRestore<'_> {
         let encrypted = self.encrypt || manifest.encrypted;
         first_node::require_empty(config)?;
         if self.encrypt && !manifest.encrypted {
-            crate::encryption::require_key_apart(config).map_err(CliError::usage)?;
+            skep_cluster::encryption::require_key_apart(config).map_err(CliError::usage)?;
         }
         self.check_key(config, &master)?;
         let work = options.watch(&meter, async {

@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use clap::Args;
+use skep_cluster::admin_wire::OffsiteRequest;
+use skep_cluster::config::Config;
+use skep_cluster::encryption::node_key;
 use skep_metadata::state::limits::BACKUP_TEXT_BYTES_MAX;
 use skep_metadata::wire::meta::v1::backup_command::What;
 use skep_metadata::wire::meta::v1::{EndBackup, RenewBackup, RunningBackup};
@@ -11,7 +14,6 @@ use super::access::TargetOptions;
 use super::calls::{BackupCalls, command};
 use super::destination::{Creation, Destination, SHEET_NOTE};
 use super::download_with_retries;
-use crate::admin_wire::OffsiteRequest;
 use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::lock::{LockHolder, TargetLock};
@@ -22,8 +24,6 @@ use crate::backup::offsite::work_meter::{WorkMeter, WorkStep};
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, amount, output};
-use crate::config::Config;
-use crate::encryption::node_key;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 

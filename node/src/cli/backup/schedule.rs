@@ -1,6 +1,9 @@
 //! `skep backup schedule`: makes the cluster run backups by itself.
 
 use clap::Args;
+use skep_cluster::admin_wire::PlanBackupRequest;
+use skep_cluster::config::Config;
+use skep_cluster::identity::require_member;
 use skep_metadata::wire::meta::v1::backup_command::What;
 use skep_metadata::wire::meta::v1::{BackupSchedule, ScheduleBackups};
 use skep_raft::workers::WorkerName;
@@ -9,14 +12,11 @@ use super::access::TargetOptions;
 use super::calls::{BackupCalls, command};
 use super::destination::{Creation, Destination, SHEET_NOTE};
 use super::{cluster_time, status};
-use crate::admin_wire::PlanBackupRequest;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::nearness::NearTarget;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, amount, output};
-use crate::config::Config;
-use crate::identity::require_member;
 
 const DAY_MICROS: u64 = 86_400_000_000;
 

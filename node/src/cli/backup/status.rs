@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::Value;
-use skep_api::ports::BackupStatus;
+use skep_cluster::status::backup_writer::WRITER_REMOVED;
+use skep_ports::BackupStatus;
 
 use super::display::{describe, moment};
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::{amount, output, status};
-use crate::status::backup_writer::WRITER_REMOVED;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 

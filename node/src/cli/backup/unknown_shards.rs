@@ -1,15 +1,15 @@
 //! `skep purge --unknown-shards`: gives up the shards of datasources that a restore has lost.
 
 use serde_json::{Value, json};
-use skep_api::ports::ActionMode;
+use skep_chunks::workers::sweep::unknown::PURGE_UNKNOWN;
+use skep_cluster::status::verdict::rows;
 use skep_metadata::wire::meta::v1::{FreeUnknownShards, backup_command};
+use skep_ports::ActionMode;
 
 use super::calls::{BackupCalls, command};
 use crate::cli::errors::CliError;
 use crate::cli::rest::RestTarget;
 use crate::cli::{output, status};
-use crate::status::verdict::rows;
-use crate::workers::sweep::unknown::PURGE_UNKNOWN;
 
 pub(in crate::cli) fn purge(target: &RestTarget, mode: ActionMode) -> Result<(), CliError> {
     let is_confirmed = mode == ActionMode::Apply;

@@ -1,14 +1,14 @@
 //! `skep datasource`: manages datasources and lists versioning policies.
 
 use clap::{Args, Subcommand, ValueEnum};
-use skep_api::ports::ClusterAction;
-use skep_metadata::state::limits::HISTORY_SECONDS;
-use skep_metadata::state::policy;
-
-use crate::admin_wire::{
+use skep_cluster::admin_wire::{
     ChangeDatasourceRequest, CreateDatasourceRequest, Datasource, ListDatasourcesRequest,
     ListPoliciesRequest, Policy,
 };
+use skep_metadata::state::limits::HISTORY_SECONDS;
+use skep_metadata::state::policy;
+use skep_ports::ClusterAction;
+
 use crate::cli::action::MovingArguments;
 use crate::cli::client::TargetNode;
 use crate::cli::cluster::spread_homes;

@@ -1,11 +1,11 @@
 //! `skep debug`: shows where data is stored, for troubleshooting.
 
 use clap::{Args, Subcommand};
-
-use crate::admin_wire::{
+use skep_cluster::admin_wire::{
     Chunk, DebugCheckRequest, DebugChunkRequest, DebugLogReply, DebugLogRequest, DebugSegmentReply,
     DebugSegmentRequest,
 };
+
 use crate::cli::client::TargetNode;
 use crate::cli::errors::CliError;
 use crate::cli::output;

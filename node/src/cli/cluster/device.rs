@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use skep_api::ports::ClusterAction;
+use skep_devices::device_store::adopt;
+use skep_ports::ClusterAction;
 
 use crate::cli::action::{MovingArguments, RemovalArguments};
 use crate::cli::errors::CliError;
 use crate::cli::output;
-use crate::device_store::adopt;
 
 const AFTER_HELP: &str = "\
 None of these commands needs a restart. Removing or replacing a device cannot be undone, and is a

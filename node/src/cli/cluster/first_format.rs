@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use skep_cluster::master_key::MasterKey;
 
 use crate::cli::errors::CliError;
 use crate::cli::{block_on, output};
 use crate::first_format::{Migrated, MigratedDevice, migrate};
-use crate::master_key::MasterKey;
 
 const AFTER_HELP: &str = "\
 Let all jobs finish, stop each old node with SIGTERM, and make the folders of all nodes readable on

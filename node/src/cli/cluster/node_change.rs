@@ -1,7 +1,7 @@
 //! The subcommands of `skep node`, which drain, remove and rearrange the nodes of a cluster.
 
 use clap::{Args, Subcommand};
-use skep_api::ports::ClusterAction;
+use skep_ports::ClusterAction;
 
 use super::ok_to_stop::{self, OkToStopArguments};
 use crate::cli::ConfigSource;

@@ -4,13 +4,13 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde_json::json;
+use skep_cluster::admin_wire::CheckStopRequest;
+use skep_cluster::cluster_actions::UNFINISHED;
+use skep_cluster::status::details::CANNOT_RESTART;
 
-use crate::admin_wire::CheckStopRequest;
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::{output, status};
-use crate::cluster_actions::UNFINISHED;
-use crate::status::details::CANNOT_RESTART;
 
 const AFTER_HELP: &str = "\
 The command changes nothing and reserves nothing, so stop only one node after each success. It

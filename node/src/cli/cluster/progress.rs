@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use indicatif::HumanDuration;
 use serde::Deserialize;
-use skep_api::ports::{ProgressStatus, Warning, WarningKind, WorkerStatus};
+use skep_cluster::admin_wire::StatusRequest;
+use skep_ports::{ProgressStatus, Warning, WarningKind, WorkerStatus};
 use skep_raft::errors::REMOVED;
 
-use crate::admin_wire::StatusRequest;
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::output;

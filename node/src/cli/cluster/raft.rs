@@ -1,7 +1,7 @@
 //! `skep raft`: moves the leaders and voters of Raft groups.
 
 use clap::{Args, Subcommand};
-use skep_api::ports::ClusterAction;
+use skep_ports::ClusterAction;
 
 use crate::cli::action;
 use crate::cli::client::TargetNode;

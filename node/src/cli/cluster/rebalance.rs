@@ -1,7 +1,7 @@
 //! `skep rebalance`: gives the pools of an earlier release today's layout.
 
 use clap::Args;
-use skep_api::ports::ClusterAction;
+use skep_ports::ClusterAction;
 
 use crate::cli::action::MovingArguments;
 use crate::cli::errors::CliError;

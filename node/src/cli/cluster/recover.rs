@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
+use skep_cluster::admin_wire::{RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
 
-use crate::admin_wire::{RecoverGroupRequest, SurveyGroupReply, SurveyGroupRequest};
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::output;

@@ -5,9 +5,9 @@ use std::time::Duration;
 use clap::Args;
 use serde::Deserialize;
 use serde_json::Value;
-use skep_api::ports::{ActionMode, ClusterAction, ScrubStatus};
+use skep_cluster::admin_wire::StatusRequest;
+use skep_ports::{ActionMode, ClusterAction, ScrubStatus};
 
-use crate::admin_wire::StatusRequest;
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::{action, output};

@@ -1,14 +1,14 @@
 //! `skep upgrade`: shows, holds and finishes a rolling upgrade.
 
 use clap::{Args, Subcommand};
+use skep_cluster::admin_wire::{UpgradeRequest, UpgradeStep};
+use skep_cluster::upgrade::{MemberLevels, UpgradeStatus};
 use skep_metadata::level::Level;
 
 use super::first_format::{self, FirstFormatArguments};
-use crate::admin_wire::{UpgradeRequest, UpgradeStep};
 use crate::cli::client::TargetNode;
 use crate::cli::errors::CliError;
 use crate::cli::output;
-use crate::upgrade::{MemberLevels, UpgradeStatus};
 
 const AFTER_HELP: &str = "\
 To upgrade, install the new release and restart the nodes one by one. The cluster stays at the

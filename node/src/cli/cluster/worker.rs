@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use indicatif::HumanDuration;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use skep_api::ports::{ActionMode, ClusterAction, WorkerStatus};
+use skep_ports::{ActionMode, ClusterAction, WorkerStatus};
 use skep_raft::workers::WorkUnit;
 
 use super::progress::{self, BackgroundWork};

@@ -3,7 +3,7 @@
 use clap::Args;
 use indicatif::ProgressBar;
 use serde_json::json;
-use skep_api::ports::ActionMode;
+use skep_ports::ActionMode;
 
 use crate::cli::errors::CliError;
 use crate::cli::rest::RestTarget;

@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use clap::Args;
+use skep_cluster::admin_wire::{JobProgressRequest, JobStage, RestoreReply, RestoreRequest};
 use skep_placement::ids::RecordId;
 
-use crate::admin_wire::{JobProgressRequest, JobStage, RestoreReply, RestoreRequest};
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::output;

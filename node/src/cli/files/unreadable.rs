@@ -1,10 +1,10 @@
 //! `skep unreadable`: lists the files that have a chunk with too few shards.
 
 use clap::Args;
-
-use crate::admin_wire::{
+use skep_cluster::admin_wire::{
     Datasource, ListDatasourcesRequest, ListUnreadableRequest, UnreadableVersion,
 };
+
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::output;

@@ -1,11 +1,11 @@
 //! `skep workspace`: manages workspaces (named views of folders) and their permissions.
 
 use clap::{Args, Subcommand, ValueEnum};
-
-use crate::admin_wire::{
+use skep_cluster::admin_wire::{
     ChangeWorkspaceRequest, CreateWorkspaceRequest, DeleteWorkspaceRequest, GrantRequest,
     ListWorkspacesRequest, Workspace,
 };
+
 use crate::cli::client::TargetNode;
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;

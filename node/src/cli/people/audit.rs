@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use skep_devices::durable_file::MODE_SECRET;
 
 use super::{DAY_SECONDS, now_seconds};
 use crate::cli::errors::CliError;
 use crate::cli::rest::{RestTarget, items};
 use crate::cli::table::{Column, moment, text};
-use crate::durable_file::MODE_SECRET;
 
 const AFTER_HELP: &str = "\
 Examples:

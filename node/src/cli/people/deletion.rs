@@ -1,8 +1,8 @@
 //! `skep user delete`, and the list of the homes that deletions have left behind.
 
 use serde_json::{Value, json};
+use skep_cluster::admin_wire::DeleteUserRequest;
 
-use crate::admin_wire::DeleteUserRequest;
 use crate::cli::errors::CliError;
 use crate::cli::output;
 use crate::cli::rest::{RestTarget, encoded, items};

@@ -2,13 +2,13 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use skep_chunks::clock::System;
 
 use super::account::USER_COLUMNS;
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::rest::RestTarget;
 use crate::cli::table::{Column, text};
-use crate::clock::System;
 
 const ROLE_HELP: &str = "\
 Examples:

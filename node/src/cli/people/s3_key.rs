@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-
-use super::token::{TokenOptions, end, row};
-use crate::admin_wire::{
+use skep_cluster::admin_wire::{
     AccessToken, DeleteTokenRequest, KeyPairLimits, KeyPairSetup, ListTokensRequest,
 };
+
+use super::token::{TokenOptions, end, row};
 use crate::cli::client::TargetNode;
 use crate::cli::errors::CliError;
 use crate::cli::output;

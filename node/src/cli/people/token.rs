@@ -1,8 +1,10 @@
 //! `skep token`: personal access tokens of users.
 
 use clap::{Args, Subcommand};
+use skep_cluster::admin_wire::{
+    AccessToken, CreateTokenRequest, DeleteTokenRequest, ListTokensRequest,
+};
 
-use crate::admin_wire::{AccessToken, CreateTokenRequest, DeleteTokenRequest, ListTokensRequest};
 use crate::cli::client::TargetNode;
 use crate::cli::errors::CliError;
 use crate::cli::output;

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use zeroize::Zeroizing;
-
-use crate::admin_wire::{
+use skep_cluster::admin_wire::{
     ChangeUserRequest, CreateUserRequest, ListUsersRequest, SetPasswordRequest, User,
 };
+use zeroize::Zeroizing;
+
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::people::account;

@@ -1,11 +1,11 @@
 //! `skep config`: prints the example configuration or validates a file.
 
 use clap::{Args, Subcommand};
+use skep_cluster::config::Config;
+use skep_cluster::disks::file_system::configured_warnings;
 
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, output};
-use crate::config::Config;
-use crate::disks::file_system::configured_warnings;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -31,11 +31,11 @@ enum ConfigCommand {
 
 pub(crate) fn run(arguments: &ConfigArguments) -> Result<(), CliError> {
     match &arguments.command {
-        ConfigCommand::Example => output::line(crate::config::example().trim_end()),
+        ConfigCommand::Example => output::line(skep_cluster::config::example().trim_end()),
         ConfigCommand::Check(source) => {
             let config = source.load()?;
             if let Some(tls) = &config.api.tls {
-                crate::tls::api::server_config(&tls.certificate_file, &tls.key_file)
+                skep_cluster::tls::api::server_config(&tls.certificate_file, &tls.key_file)
                     .map_err(|error| CliError::usage(error.to_string()))?;
             }
             super::join::load_secret(&config)?;

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use skep_cluster::encryption::AtRest;
 use zeroize::Zeroizing;
 
 use crate::cli::errors::CliError;
 use crate::cli::{block_on, output};
 use crate::dev::{self, DevOptions};
-use crate::encryption::AtRest;
 use crate::form::HomeLayout;
 
 const AFTER_HELP: &str = "\

@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use skep_cluster::disks::file_system::check_apart;
+use skep_cluster::encryption::AtRest;
+use skep_devices::durable_file;
 use skep_placement::profile::Profile;
 use zeroize::Zeroizing;
 
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, block_on, output};
-use crate::disks::file_system::check_apart;
-use crate::durable_file;
-use crate::encryption::AtRest;
 use crate::form::{FormOptions, Formed, HomeLayout, form};
 use crate::password;
 
@@ -92,13 +92,13 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<(), CliError> {
     let devices: Vec<_> = config.devices.iter().map(|device| device.path.as_path()).collect();
     check_apart(&devices).map_err(|refusal| CliError::usage(refusal.to_string()))?;
     if arguments.encrypt && !arguments.throwaway {
-        crate::encryption::require_key_apart(&config).map_err(CliError::usage)?;
+        skep_cluster::encryption::require_key_apart(&config).map_err(CliError::usage)?;
     }
     let (admin_password, generated) = match &arguments.admin_password_file {
         Some(path) => (read_secret(path)?, false),
         None => (password::generate(), true),
     };
-    crate::telemetry::init_logging(&crate::config::logging::LoggingOptions {
+    crate::telemetry::init_logging(&skep_cluster::config::logging::LoggingOptions {
         filter: "warn".to_owned(),
         ..config.log
     })

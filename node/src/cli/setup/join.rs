@@ -4,19 +4,19 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use clap::Args;
+use skep_cluster::admin_wire::CreateJoinTokenRequest;
+use skep_cluster::config::Config;
+use skep_cluster::disks::folder::check_unused;
+use skep_cluster::identity::{StoredIdentity, require_member};
+use skep_cluster::join::client::{JoinError, join, token_from};
+use skep_cluster::join::secret::JoinSecret;
+use skep_cluster::join::{JoinToken, lost_key};
 
 use super::init::read_secret;
-use crate::admin_wire::CreateJoinTokenRequest;
 use crate::backup::lost_data_folder::LostDataFolder;
 use crate::cli::client::{TargetNode, begin_lookups};
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, block_on, output};
-use crate::config::Config;
-use crate::disks::folder::check_unused;
-use crate::identity::{StoredIdentity, require_member};
-use crate::join::client::{JoinError, join, token_from};
-use crate::join::secret::JoinSecret;
-use crate::join::{JoinToken, lost_key};
 
 const AFTER_HELP: &str = "\
 The token contains the cluster's addresses and the fingerprint of its certificate authority, so
@@ -89,9 +89,10 @@ pub(crate) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
         (None, Some(path)) => read_secret(path)?,
         (None, None) => derive_token(&config, &arguments.seed)?.to_text(),
     };
-    let token: JoinToken = text
-        .parse()
-        .map_err(|error: crate::join::token::InvalidToken| CliError::usage(error.to_string()))?;
+    let token: JoinToken =
+        text.parse().map_err(|error: skep_cluster::join::token::InvalidToken| {
+            CliError::usage(error.to_string())
+        })?;
     // Check the device folders before joining, so that a folder that cannot be used, such as a
     // copied disk, does not waste the single-use token.
     if require_member(&config.node.data_dir).is_err() {

@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use skep_cluster::config::Config;
+use skep_cluster::encryption;
+use skep_cluster::identity::{KEY_NOT_EXPORTED_MARK, read_key_fingerprint};
+use skep_cluster::master_key::MasterKey;
+use skep_devices::durable_file;
 
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, output};
-use crate::config::Config;
-use crate::durable_file;
-use crate::encryption;
-use crate::identity::{KEY_NOT_EXPORTED_MARK, read_key_fingerprint};
-use crate::master_key::MasterKey;
 
 const AFTER_HELP: &str = "\
 The master key encrypts the keys of the cluster's certificate authority and datasources. If it

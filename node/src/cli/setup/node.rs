@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use skep_cluster::config::{Config, Overrides};
+use skep_cluster::node_errors::RunError;
 
 use crate::cli::cluster::node_change;
 use crate::cli::cluster::node_change::NodeCommand;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, key_value};
-use crate::config::{Config, Overrides};
 use crate::node::Node;
-use crate::node_errors::RunError;
 
 const AFTER_HELP: &str = "\
 The node runs in the foreground and logs to standard error. On SIGTERM or Ctrl-C it reports that

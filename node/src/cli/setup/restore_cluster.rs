@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use skep_cluster::config::Config;
 use skep_metadata::state::restored::{ChunkCounts, LostVersion};
 
 use crate::backup::folder::Backup;
@@ -13,7 +14,6 @@ use crate::cli::backup::access::TargetOptions;
 use crate::cli::backup::restore::OffsiteRestore;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, block_on, output};
-use crate::config::Config;
 
 const AFTER_HELP: &str = "\
 Use this only if `skep recover` finds no replica. All changes since the backup are lost.

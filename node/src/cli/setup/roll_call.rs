@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use clap::Args;
+use skep_cluster::identity::DataFolder;
+use skep_cluster::join::client::advertised;
+use skep_cluster::join::roll_call::{EmptyNode, RollCall, Verdict};
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
 
@@ -10,9 +13,6 @@ use super::join::load_secret;
 use crate::backup::lost_data_folder::LostDataFolder;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, block_on, output};
-use crate::identity::DataFolder;
-use crate::join::client::advertised;
-use crate::join::roll_call::{EmptyNode, RollCall, Verdict};
 
 /// Between two calls, the entrypoint notices signals, a changed secret and a `skep init`.
 const DURATION: Duration = Duration::from_secs(3);

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use indicatif::HumanDuration;
 use serde_json::Value;
-use skep_api::ports::Warning;
+use skep_cluster::status::causes;
+use skep_cluster::status::verdict::{StatusVerdict, rows};
+use skep_ports::Warning;
 
 use super::{StatusRow, can_fail, data_folder_exception, zone_can_fail};
 use crate::cli::output;
-use crate::status::causes;
-use crate::status::verdict::{StatusVerdict, rows};
 
 const SCREEN_COLUMNS: usize = 80;
 /// The rows that the other lines and a prompt leave of a screen of 24.

@@ -1,6 +1,6 @@
 //! Tests the tables of `skep status`.
 
-use skep_api::ports::{
+use skep_ports::{
     ClusterStatus, DatasourceStatus, DeviceStatus, GroupStatus, JobStatus, NodeStatus, PoolStatus,
     QuotaStatus, StoredClass,
 };

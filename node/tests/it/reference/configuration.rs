@@ -1,6 +1,6 @@
 //! The reference of configuration keys, from the list against which a node checks its file.
 
-#[path = "../../../src/config/keys.rs"]
+#[path = "../../../cluster/src/config/keys.rs"]
 #[expect(dead_code, reason = "the reference needs only the list")]
 mod keys;
 

@@ -1,6 +1,6 @@
 //! The reference of error codes, from `ErrorCode` and the comments of its variants.
 
-use skep_api::error_code::ErrorCode;
+use skep_ports::error_code::ErrorCode;
 
 use super::{check, sources, table};
 

@@ -25,7 +25,7 @@ pub(crate) enum WarningTopic {
 }
 
 impl WarningTopic {
-    /// Returns the name that the kind has in `api/src/ports/warning_kind.rs`.
+    /// Returns the name that the kind has in `api/ports/src/warning_kind.rs`.
     fn kind(self) -> &'static str {
         match self {
             Self::Log => "log_damaged",

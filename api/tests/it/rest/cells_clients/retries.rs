@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use http::Request;
 use serde_json::json;
-use skep_api::error_code::ErrorCode;
+use skep_ports::error_code::ErrorCode;
 
 use super::{CEC, OLD_CEC, ok};
 use crate::harness::{Node, TestResponse};

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use futures_util::stream::{self, LocalBoxStream};
 use futures_util::{StreamExt, TryStreamExt};
+use skep_cluster::admin_wire::BackupPage;
 
 use super::{Catalog, decode};
-use crate::admin_wire::BackupPage;
 use crate::backup::offsite::errors::OffsiteError;
 use crate::backup::offsite::limits::{PAGES_PER_READ, READ_GAP_BYTES_MAX, REQUESTS_MAX};
 use crate::backup::offsite::manifest::ManifestPage;

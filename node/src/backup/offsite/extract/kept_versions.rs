@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use skep_devices::durable_file::FileError;
 use skep_metadata::keys::{CurrentKey, Descending, KeptKey, RootRulesKey, VersionKey};
 use skep_metadata::state::{name, object_id, read};
 use skep_metadata::store::{Direction, ReadState, StateError};
@@ -15,7 +16,6 @@ use super::{ExtractedFiles, Extraction, is_older_version};
 use crate::backup::offsite::errors::OffsiteError;
 use crate::backup::offsite::limits::EXTRACTED_FILES_MAX;
 use crate::backup::offsite::plain_file::{PlainFile, child_path};
-use crate::durable_file::FileError;
 
 /// Adds them to an extracted tree, whose files so keep their names. Returns false if it has none.
 pub(super) async fn write(

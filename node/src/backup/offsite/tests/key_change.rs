@@ -5,6 +5,9 @@ use std::fs;
 use bytes::Bytes;
 use prost::Message;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use skep_cluster::admin_wire::{BackupPage, BackupRow};
+use skep_cluster::master_key::{MasterKey, SealPurpose};
+use skep_cluster::tls::Authority;
 use skep_metadata::keys::{
     ClusterKey, ConnectorKey, MailKey, MailSettingsKey, StateKey, TrailingName, WebhookKey,
 };
@@ -14,11 +17,8 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{ClusterId, RecordId, Stamp};
 
-use crate::admin_wire::{BackupPage, BackupRow};
 use crate::backup::offsite::key_change::KeyChange;
 use crate::backup::offsite::pages::decode;
-use crate::master_key::{MasterKey, SealPurpose};
-use crate::tls::Authority;
 
 const OLD: u8 = 1;
 const NEW: u8 = 2;

@@ -7,6 +7,8 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use object_store::ObjectMeta;
 use prost::Message;
+use skep_cluster::admin_wire::{BackupPage, BackupRow};
+use skep_cluster::master_key::MasterKey;
 use skep_metadata::keys::{ChunkKey, StateKey};
 use skep_metadata::store::Family;
 use skep_metadata::wire::meta::v1::{ChunkRecord, PlacedChunk};
@@ -14,7 +16,6 @@ use skep_placement::chunk::ChunkChecksum;
 use skep_placement::ids::{ChunkId, ClusterId, GroupId, InstanceId};
 use tempfile::TempDir;
 
-use crate::admin_wire::{BackupPage, BackupRow};
 use crate::backup::folder::BackedUpGroup;
 use crate::backup::offsite::catalog::{Catalog, is_chunk};
 use crate::backup::offsite::credentials::BucketCredentials;
@@ -29,7 +30,6 @@ use crate::backup::offsite::retention::BackupRetention;
 use crate::backup::offsite::run::{BackupRun, ChunkSupply};
 use crate::backup::offsite::target::{BackupTarget, IfNew, PACKS};
 use crate::backup::offsite::work_meter::WorkMeter;
-use crate::master_key::MasterKey;
 
 const DAY_MICROS: u64 = 86_400_000_000;
 pub(super) const GROUP: GroupId = GroupId(1);

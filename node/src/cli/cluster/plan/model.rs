@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_devices::device_store::limits::{RESERVE_BYTES, RESERVE_THOUSANDTHS};
 use skep_placement::cluster_view::{ClusterView, Device, DeviceState};
 use skep_placement::ids::{DeviceId, NodeId, PoolId};
 use skep_placement::limits::{DEVICES_MAX, ZONE_LENGTH_BYTES_MAX};
 use skep_placement::pool_layout::{Contents, Disk, PoolState, UNNAMED_ZONE, Usage};
 use skep_placement::profile::{FailureDomain, Profile};
-
-use crate::device_store::limits::{RESERVE_BYTES, RESERVE_THOUSANDTHS};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterModel {

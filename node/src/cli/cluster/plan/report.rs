@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
+use skep_cluster::bottlenecks;
 use skep_placement::pool_layout::{Bottleneck, Fill, Veto, VetoReason};
 
 use super::margin::Failures;
 use super::model::{ClusterModel, PoolModel};
 use super::outlook::{Moves, Outlook, Plan, PoolOutlook};
-use crate::bottlenecks;
 use crate::cli::output::bytes;
 
 pub(super) fn lines(plan: &Plan) -> Vec<String> {

@@ -1,0 +1,19 @@
+//! Stores contents as erasure-coded chunks on the devices of all nodes, and keeps them whole.
+//!
+//! [`chunk_io`] writes, reads and repairs chunks, and [`chunk_rpc`] carries their shards between
+//! nodes. Both choose devices by the [`cluster_map`] and by [`device_health`]. In the background,
+//! the [`workers`] repair, move, scrub and collect shards.
+//!
+//! Invariants:
+//! - A write returns only after each of its chunks has a write quorum of durable shards.
+//! - A read never returns a byte that failed a checksum.
+//! - Chunk records alone locate shards. The map only decides where new ones go.
+//! - A shard that a record may refer to is never deleted.
+
+mod chunk_io;
+mod chunk_rpc;
+mod clock;
+mod cluster_map;
+mod device_health;
+mod measurements;
+mod workers;

@@ -1,0 +1,62 @@
+//! Opens devices in the background, each on a thread of its own.
+//!
+//! Invariant: a device has at most one opening at a time.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use skep_devices::device_store::{DeviceStore, OpenProgress};
+use skep_placement::ids::DeviceId;
+use tokio::task::JoinSet;
+
+use super::Disks;
+use crate::device_folders::DeviceFolder;
+use crate::node_errors::NodeStartError;
+
+/// The reason why a device refuses requests during its opening.
+pub(crate) const BEING_OPENED: &str = "its index is being rebuilt";
+
+/// The openings that are under way. Dropping this cancels them.
+#[derive(Default)]
+pub(crate) struct DeviceOpenings {
+    tasks: JoinSet<FinishedOpening>,
+    progress: BTreeMap<DeviceId, Arc<OpenProgress>>,
+}
+
+pub(crate) struct FinishedOpening {
+    pub(crate) id: DeviceId,
+    pub(crate) store: Result<DeviceStore, NodeStartError>,
+}
+
+impl DeviceOpenings {
+    pub(crate) fn begin(&mut self, disks: &Arc<Disks>, entry: DeviceFolder, id: DeviceId) {
+        let progress = Arc::new(OpenProgress::default());
+        let other = self.progress.insert(id, Arc::clone(&progress));
+        assert!(other.is_none(), "device {id} is already being opened");
+        let disks = Arc::clone(disks);
+        let open = move || FinishedOpening { id, store: disks.open(&entry, id, &progress) };
+        self.tasks.spawn_blocking(open);
+    }
+
+    pub(crate) fn under_way(&self) -> &BTreeMap<DeviceId, Arc<OpenProgress>> {
+        &self.progress
+    }
+
+    /// Waits for an opening to end, or returns `None` if there is none. It is cancel safe.
+    pub(crate) async fn finished(&mut self) -> Option<FinishedOpening> {
+        let joined = self.tasks.join_next().await?;
+        let finished = joined.expect("an opening returns its errors instead of panicking");
+        self.progress.remove(&finished.id);
+        Some(finished)
+    }
+
+    pub(crate) fn cancel(&self) {
+        self.progress.values().for_each(|progress| progress.cancel());
+    }
+}
+
+impl Drop for DeviceOpenings {
+    fn drop(&mut self) {
+        self.cancel();
+    }
+}
