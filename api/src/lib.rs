@@ -14,7 +14,8 @@
 //! Invariant: nothing is read or changed without a proof, and a proof comes only from a decision
 //! against a linearizable view of the system group.
 //!
-//! [`ports`] defines what this crate needs from the node that runs it. [`limits`] lists its bounds.
+//! [`skep_ports`] and [`node_port`] define what this crate needs from the node that runs it.
+//! [`limits`] lists its bounds.
 
 pub mod app;
 pub mod auth;

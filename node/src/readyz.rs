@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustls::ClientConfig;
 
-use crate::tls::unverified;
+use skep_cluster::tls::unverified;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 

@@ -318,26 +318,26 @@ pub struct Failure {
     /// The delay after which the client may retry.
     pub retry_after: Option<Duration>,
     /// Controls whether the failure is written to the audit log.
-    pub(crate) audit: AuditRule,
+    pub audit: AuditRule,
     /// The reason, if a security policy refused the request.
-    pub(crate) closed: Option<Box<Closed>>,
+    pub closed: Option<Box<Closed>>,
     /// The item, if a right on it was missing.
-    pub(crate) item: Option<Box<RefusedItem>>,
+    pub item: Option<Box<RefusedItem>>,
     /// The number of the request's items that had been carried out before this one failed.
-    pub(crate) items_done: u32,
+    pub items_done: u32,
     /// The id of the delete marker that was found instead of a version, or 0.
-    pub(crate) marker: u64,
+    pub marker: u64,
     /// The reason, if virus scanning keeps a content from its reader.
-    pub(crate) scan: Option<ScanRefusal>,
+    pub scan: Option<ScanRefusal>,
     /// True if that marker is called `null`.
-    pub(crate) is_null_marker: bool,
+    pub is_null_marker: bool,
     /// True if the server is busy only for this account, which asks for more than its share.
-    pub(crate) is_over_share: bool,
+    pub is_over_share: bool,
 }
 
 /// The reason why virus scanning keeps a content from its reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ScanRefusal {
+pub enum ScanRefusal {
     /// Its verdict forbids reading it.
     Blocked,
     /// It has no verdict, and the scanner fails or is busy.
@@ -346,17 +346,17 @@ pub(crate) enum ScanRefusal {
 
 /// The item of a refused request, for the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct RefusedItem {
-    pub(crate) group: GroupId,
-    pub(crate) workspace: RecordId,
-    pub(crate) path: EntryPath,
+pub struct RefusedItem {
+    pub group: GroupId,
+    pub workspace: RecordId,
+    pub path: EntryPath,
     /// The rights that were asked for, as bits.
-    pub(crate) needs: u32,
+    pub needs: u32,
 }
 
 /// The rule for writing a failure to the audit log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AuditRule {
+pub enum AuditRule {
     /// Record the failure if its code is a refusal.
     ByCode,
     /// Record the failure regardless of its code.
@@ -385,7 +385,7 @@ impl Failure {
     }
 
     /// Refuses a request because of load, and counts the refusal.
-    pub(crate) fn overloaded(limit: Limit, detail: impl Into<String>) -> Self {
+    pub fn overloaded(limit: Limit, detail: impl Into<String>) -> Self {
         limit.count_refusal();
         Self::new(ErrorCode::TooBusy, detail)
     }
@@ -408,7 +408,7 @@ impl Failure {
 
     /// Sets the audit rule.
     #[must_use]
-    pub(crate) fn audit(self, audit: AuditRule) -> Self {
+    pub fn audit(self, audit: AuditRule) -> Self {
         Self { audit, ..self }
     }
 
@@ -430,7 +430,7 @@ impl Failure {
     }
 
     /// Returns true if monitoring counts the request as failed: after a fault, or an overload.
-    pub(crate) fn counts_as_failed(&self) -> bool {
+    pub fn counts_as_failed(&self) -> bool {
         self.is_fault() || (self.code == ErrorCode::TooBusy && !self.is_over_share)
     }
 

@@ -1,9 +1,9 @@
-//! The traits through which the API uses the node that runs it. The node implements them.
+//! What the API and the storage share, so that neither depends on the other: the trait
+//! [`ChunkIo`], the types of the status, and the [errors](error_code) that clients see.
 //!
-//! Nothing here depends on HTTP. Both sides keep one invariant: a file's bytes are durable before
-//! any metadata refers to them. [`ChunkIo::write`] returns only when the bytes are durable under
-//! the write rule. The resulting [`Written`] owns them, and is either consumed by a commit or
-//! dropped, which deletes the bytes.
+//! Both sides keep one invariant: a file's bytes are durable before any metadata refers to them.
+//! [`ChunkIo::write`] returns only when the bytes are durable under the write rule. The resulting
+//! [`Written`] owns them, and is either consumed by a commit or dropped, which deletes the bytes.
 //!
 //! The *write rule* says on how many failure domains a chunk must be durable before it is
 //! acknowledged.
@@ -19,7 +19,7 @@ pub mod outside;
 pub mod peer_requests;
 mod proposal;
 pub mod protocols;
-pub(crate) mod scanning;
+pub mod scanning;
 mod scrub;
 pub mod secret;
 mod status;
@@ -95,7 +95,7 @@ pub enum BodyError {
 
 impl BodyError {
     /// Ends a response early, and keeps whether the server is at fault.
-    pub(crate) fn after(failure: &Failure) -> Self {
+    pub fn after(failure: &Failure) -> Self {
         let why = failure.to_string();
         if failure.counts_as_failed() { Self::Unreadable(why) } else { Self::Broken(why) }
     }

@@ -46,7 +46,7 @@ pub async fn contain<T>(wait: Duration, exchange: BoxFuture<'_, T>) -> Result<T,
 }
 
 /// Returns an error as one short line. It may quote whatever a server has sent.
-pub(crate) fn error_line(error: &dyn Display) -> String {
+pub fn error_line(error: &dyn Display) -> String {
     let text = error.to_string();
     text[..text.floor_char_boundary(limits::OUTSIDE_ERROR_BYTES)].replace(char::is_control, " ")
 }
@@ -110,17 +110,17 @@ struct SignInOutage {
 
 impl OutsideOutages {
     /// Notes why mail cannot be sent, or that nothing is in its way.
-    pub(crate) fn set_mail(&self, error: Option<String>) {
+    pub fn set_mail(&self, error: Option<String>) {
         self.known().mail = error;
     }
 
     /// Replaces the warnings about the office editor.
-    pub(crate) fn set_editor(&self, warnings: Vec<Warning>) {
+    pub fn set_editor(&self, warnings: Vec<Warning>) {
         self.known().editor = warnings;
     }
 
     /// Notes why the virus scanner fails, or that it works.
-    pub(crate) fn set_scanner(&self, error: Option<String>) {
+    pub fn set_scanner(&self, error: Option<String>) {
         let was = std::mem::replace(&mut self.known().scanner, error.clone());
         if let (None, Some(error)) = (was, error) {
             tracing::warn!(%error, "the virus scanner fails");
@@ -128,7 +128,7 @@ impl OutsideOutages {
     }
 
     /// Notes why a connector's server has failed during a sign-in, or that it has answered.
-    pub(crate) fn set_connector(
+    pub fn set_connector(
         &self,
         server: OutsideServer,
         record: &ConnectorRecord,

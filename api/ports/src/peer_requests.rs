@@ -31,17 +31,17 @@ pub enum PeerRequest {
 /// An upload that has failed, or has been running for a while.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct UploadReport {
-    pub(crate) path_hash: [u8; 32],
+    pub path_hash: [u8; 32],
     /// The number by which all nodes know the attempt.
-    pub(crate) tag: u64,
+    pub tag: u64,
     /// A hash of the client's address and user agent.
-    pub(crate) client: [u8; 32],
-    pub(crate) user: Option<[u8; 16]>,
-    pub(crate) whole_length: u64,
+    pub client: [u8; 32],
+    pub user: Option<[u8; 16]>,
+    pub whole_length: u64,
     /// True if the attempt has not ended yet.
-    pub(crate) is_running: bool,
+    pub is_running: bool,
     /// True if the attempt no longer counts.
-    pub(crate) is_settled: bool,
+    pub is_settled: bool,
 }
 
 /// The nodes that are responding.
@@ -56,22 +56,22 @@ pub struct LiveNodes {
 /// A request to make one thumbnail. Any node can carry it out.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct ThumbnailJob {
-    pub(crate) key: ThumbnailKey,
-    pub(crate) source_bytes: u64,
+    pub key: ThumbnailKey,
+    pub source_bytes: u64,
     /// The number of further bytes in the middle of the file, which are not read.
     #[serde(default)]
-    pub(crate) omitted_bytes: u64,
+    pub omitted_bytes: u64,
     /// The account that the thumbnail is charged to in fair scheduling.
-    pub(crate) requester: [u8; 16],
+    pub requester: [u8; 16],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
-pub(crate) struct ThumbnailKey {
-    pub(crate) datasource: u64,
-    pub(crate) content: u64,
-    pub(crate) pixels: u32,
+pub struct ThumbnailKey {
+    pub datasource: u64,
+    pub content: u64,
+    pub pixels: u32,
     /// The page's number, from 1. With it, the result also has the number of pages. Such a job is
     /// never sent to another node, since an older one would draw the first page.
     #[serde(skip)]
-    pub(crate) page: Option<u32>,
+    pub page: Option<u32>,
 }

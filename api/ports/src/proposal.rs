@@ -22,7 +22,7 @@ pub struct Proposal {
 }
 
 impl Proposal {
-    pub(crate) fn renewable(
+    pub fn renewable(
         command: Box<Command>,
         renewal: impl Fn(Command) -> BoxFuture<'static, Option<Command>> + Send + Sync + 'static,
     ) -> Self {

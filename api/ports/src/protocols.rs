@@ -72,7 +72,7 @@ pub struct ProtocolMeters([ProtocolMeter; PROTOCOLS.len()]);
 
 impl ProtocolMeters {
     /// Returns the meter of an interface, or `None` if the status does not show it.
-    pub(crate) fn get(&self, interface: Interface) -> Option<&ProtocolMeter> {
+    pub fn get(&self, interface: Interface) -> Option<&ProtocolMeter> {
         self.0.get(PROTOCOLS.iter().position(|(known, _)| *known == interface)?)
     }
 
@@ -98,7 +98,7 @@ impl ProtocolMeters {
 
 /// The meter of one protocol.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ProtocolMeter(Arc<Mutex<ProtocolFacts>>);
+pub struct ProtocolMeter(Arc<Mutex<ProtocolFacts>>);
 
 #[derive(Debug, Default)]
 struct ProtocolFacts {
@@ -111,20 +111,20 @@ struct ProtocolFacts {
 
 impl ProtocolMeter {
     /// Counts a request or a socket as open while the guard lives.
-    pub(crate) fn open(&self) -> OpenExchange {
+    pub fn open(&self) -> OpenExchange {
         self.facts().open += 1;
         OpenExchange(self.clone())
     }
 
     /// Counts a request that was answered.
-    pub(crate) fn answered(&self) {
+    pub fn answered(&self) {
         let mut facts = self.facts();
         facts.requests += 1;
         facts.rate.add(1, Instant::now());
     }
 
     /// Counts a failure of the server.
-    pub(crate) fn failed(&self, error: impl Display) {
+    pub fn failed(&self, error: impl Display) {
         let text = error.to_string().chars().take(limits::PROTOCOL_ERROR_CHARACTERS).collect();
         let mut facts = self.facts();
         facts.errors += 1;
@@ -152,7 +152,7 @@ impl ProtocolMeter {
 
 /// A guard that counts a request or a socket as open until it is dropped.
 #[derive(Debug)]
-pub(crate) struct OpenExchange(ProtocolMeter);
+pub struct OpenExchange(ProtocolMeter);
 
 impl Drop for OpenExchange {
     fn drop(&mut self) {

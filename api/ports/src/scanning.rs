@@ -21,7 +21,7 @@ const DETACHED_SCANS_MAX: usize = 64;
 
 /// The time for which a caller waits for the scan of a large content.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum ScanWait {
+pub enum ScanWait {
     /// The caller is a client, which is told to come back.
     Briefly,
     /// The caller is a job.
@@ -29,7 +29,7 @@ pub(crate) enum ScanWait {
 }
 
 /// The work of the virus scanner. `scanning` implements it for the service.
-pub(crate) trait ContentScanner {
+pub trait ContentScanner {
     /// Returns the verdict on a content. It scans the content unless that has just been done.
     fn judge<'a>(
         &'a self,
@@ -45,14 +45,14 @@ pub(crate) trait ContentScanner {
 
 /// The scans of one node.
 #[derive(Debug)]
-pub(crate) struct RunningScans {
-    pub(crate) turns: Semaphore,
-    pub(crate) piece_turns: Semaphore,
+pub struct RunningScans {
+    pub turns: Semaphore,
+    pub piece_turns: Semaphore,
     detached: Mutex<JoinSet<()>>,
     /// A lock for each content that a reader is waiting for, by datasource and content.
     contents: Mutex<BTreeMap<(DatasourceId, u64), Weak<Semaphore>>>,
     /// The address of a scanner that has stopped answering, and when it last did so.
-    pub(crate) silence: Mutex<Option<(String, Instant)>>,
+    pub silence: Mutex<Option<(String, Instant)>>,
 }
 
 impl Default for RunningScans {
@@ -68,7 +68,7 @@ impl Default for RunningScans {
 }
 
 /// Ends a node's detached scans when it is dropped.
-pub(crate) struct DetachedScansGuard<'a>(&'a RunningScans);
+pub struct DetachedScansGuard<'a>(&'a RunningScans);
 
 impl Drop for DetachedScansGuard<'_> {
     fn drop(&mut self) {
@@ -78,7 +78,7 @@ impl Drop for DetachedScansGuard<'_> {
 
 impl RunningScans {
     /// Runs a scan apart from its reader's request. It drops the scan if too many are running.
-    pub(crate) fn detach(&self, scan: impl Future<Output = ()> + Send + 'static) {
+    pub fn detach(&self, scan: impl Future<Output = ()> + Send + 'static) {
         let mut detached = self.detached.lock().expect("no holder of this lock panics");
         while detached.try_join_next().is_some() {}
         if detached.len() < DETACHED_SCANS_MAX {
@@ -86,12 +86,12 @@ impl RunningScans {
         }
     }
 
-    pub(crate) fn end_detached_on_drop(&self) -> DetachedScansGuard<'_> {
+    pub fn end_detached_on_drop(&self) -> DetachedScansGuard<'_> {
         DetachedScansGuard(self)
     }
 
     /// Returns the lock that all readers of a content share.
-    pub(crate) fn lock_of(&self, datasource: DatasourceId, content: u64) -> Arc<Semaphore> {
+    pub fn lock_of(&self, datasource: DatasourceId, content: u64) -> Arc<Semaphore> {
         let mut contents = self.contents.lock().expect("no holder of this lock panics");
         contents.retain(|_, lock| lock.strong_count() > 0);
         let known = contents.entry((datasource, content)).or_default();

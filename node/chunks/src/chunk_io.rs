@@ -20,7 +20,7 @@ mod read;
 mod repair;
 #[cfg(test)]
 mod tests;
-mod write;
+pub mod write;
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -39,7 +39,7 @@ use write::instance_ids::InstanceIds;
 
 pub use groups::Groups;
 pub use read::chunk_reader::{ChunkReadError, ChunkSource};
-pub(crate) use repair::repair_room::LACKS_ROOM;
+pub use repair::repair_room::LACKS_ROOM;
 pub use repair::repairer::{RepairError, Repaired};
 pub(crate) use repair::scrubber::{DeviceTurns, ShardFindings};
 pub use repair::tail_check::{TailCheck, TailReport};
@@ -248,7 +248,7 @@ pub fn instance_record(instance: InstanceId) -> meta::InstanceId {
 }
 
 /// Wraps a command on contents.
-pub(crate) fn content_command(what: meta::content_command::What) -> meta::Command {
+pub fn content_command(what: meta::content_command::What) -> meta::Command {
     let what = Some(meta::command::What::Content(meta::ContentCommand { what: Some(what) }));
     meta::Command { what, ..meta::Command::default() }
 }

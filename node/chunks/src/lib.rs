@@ -10,10 +10,10 @@
 //! - Chunk records alone locate shards. The map only decides where new ones go.
 //! - A shard that a record may refer to is never deleted.
 
-mod chunk_io;
-mod chunk_rpc;
-mod clock;
-mod cluster_map;
-mod device_health;
-mod measurements;
-mod workers;
+pub mod chunk_io;
+pub mod chunk_rpc;
+pub mod clock;
+pub mod cluster_map;
+pub mod device_health;
+pub mod measurements;
+pub mod workers;

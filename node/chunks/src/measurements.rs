@@ -22,7 +22,7 @@ const TOTALS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The sizes of the devices that have reported.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct DeviceSizes {
+pub struct DeviceSizes {
     sizes: BTreeMap<DeviceId, DeviceSize>,
     /// True if a device in service has not reported yet. A failed one reports, but has no size.
     awaits_report: bool,
@@ -85,7 +85,7 @@ impl DeviceSizes {
 
 /// The sizes of the devices, and the counters of the datasources that have answered.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Measurements {
+pub struct Measurements {
     pub(crate) devices: DeviceSizes,
     pub(crate) totals: BTreeMap<DatasourceId, GroupTotals>,
 }
@@ -145,7 +145,7 @@ const ROOM_PERCENT_MIN: u64 = 5;
 const ROOM_BYTES_MIN: u64 = 256 << 20;
 
 /// Returns true if a device has little or no room left.
-pub(crate) fn is_nearly_full(usage: &DeviceUsage) -> bool {
+pub fn is_nearly_full(usage: &DeviceUsage) -> bool {
     let total_bytes = usage.total_bytes;
     let least = ROOM_BYTES_MIN.clamp(total_bytes / 100 * ROOM_PERCENT_MIN, total_bytes / 4);
     usage.room_bytes.is_some_and(|room| room < least)

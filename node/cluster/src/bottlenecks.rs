@@ -7,7 +7,7 @@ use skep_placement::pool_layout::Bottleneck;
 const NAMES_MAX: usize = 8;
 
 /// Returns a phrase such as "node n1, node n2" or "zone c".
-pub(crate) fn names(bottlenecks: &[Bottleneck], node_name: impl Fn(NodeId) -> String) -> String {
+pub fn names(bottlenecks: &[Bottleneck], node_name: impl Fn(NodeId) -> String) -> String {
     let named = bottlenecks.iter().take(NAMES_MAX).map(|bottleneck| match bottleneck {
         Bottleneck::Device(id) => format!("device {id}"),
         Bottleneck::Node(id) => format!("node {}", node_name(*id)),

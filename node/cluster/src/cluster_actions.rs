@@ -43,9 +43,9 @@ use crate::join::JoinToken;
 use crate::join::token::LIFETIME_SECONDS;
 use crate::peers::NodePeers;
 use crate::tls::authority::sha256;
-pub(crate) use chunk_search::UNFINISHED;
+pub use chunk_search::UNFINISHED;
 pub(crate) use data_checks::{ChunkScope, is_beyond_repair};
-pub(crate) use nodes::find as find_node;
+pub use nodes::find as find_node;
 
 /// Deadline of a command or a query.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(4);

@@ -6,7 +6,7 @@
 //! - All errors are reported together, each with the value's origin, its key and the reason.
 //! - The configuration contains no secrets, only the paths of files that hold them.
 
-mod example;
+pub mod example;
 mod keys;
 pub mod logging;
 mod machine_memory;
@@ -25,7 +25,7 @@ use skep_chunks::chunk_io::CollectionConfig;
 use skep_placement::ids::NodeId;
 
 pub use example::example;
-pub(crate) use memory_plan::MemoryPlan;
+pub use memory_plan::MemoryPlan;
 pub use source::{Fault, Faults, Overrides};
 
 use self::logging::LoggingOptions;

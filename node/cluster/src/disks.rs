@@ -11,15 +11,15 @@
 //!
 //! The functions here block on the file system.
 
-pub(crate) mod file_system;
-pub(crate) mod folder;
+pub mod file_system;
+pub mod folder;
 mod mount_table;
 mod new_volume;
 pub mod open_files;
-pub(crate) mod openings;
+pub mod openings;
 mod origin;
 pub(crate) mod report;
-pub(crate) mod watch;
+pub mod watch;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -49,7 +49,7 @@ use origin::Origin;
 use report::FolderReport;
 
 /// The device folders of this node.
-pub(crate) struct Disks {
+pub struct Disks {
     config: Config,
     identity: StoredIdentity,
     /// The key of the node's files, or `None` if they are plain.

@@ -19,7 +19,7 @@ use crate::node_errors::NodeStartError;
 use crate::tls::authority::hex;
 
 /// The level that a release must support to open encrypted folders.
-pub(crate) const LEVEL: Level = Level::THREE;
+pub const LEVEL: Level = Level::THREE;
 
 /// The way in which a cluster stores its files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl AtRest {
 
 /// The reason why an encrypted folder stays closed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum UnlockError {
+pub enum UnlockError {
     #[error("{} is encrypted, and {source}", folder.display())]
     NoKey { folder: PathBuf, source: MasterKeyError },
     #[error(
@@ -73,23 +73,19 @@ impl From<UnlockError> for NodeStartError {
 }
 
 /// Returns the text by which folders name their key. It does not reveal the key.
-pub(crate) fn fingerprint(key: &DiskKey) -> String {
+pub fn fingerprint(key: &DiskKey) -> String {
     hex(&key.fingerprint())
 }
 
 /// Loads the master key for a folder that is encrypted under the `expected` fingerprint.
-pub(crate) fn unlock(
-    folder: &Path,
-    expected: &str,
-    key_file: &Path,
-) -> Result<MasterKey, UnlockError> {
+pub fn unlock(folder: &Path, expected: &str, key_file: &Path) -> Result<MasterKey, UnlockError> {
     let master = load(folder, key_file)?;
     require_fit(folder, expected, &master, key_file)?;
     Ok(master)
 }
 
 /// Fails unless `master`, which was read from `key_file`, has the `expected` fingerprint.
-pub(crate) fn require_fit(
+pub fn require_fit(
     folder: &Path,
     expected: &str,
     master: &MasterKey,
@@ -102,19 +98,19 @@ pub(crate) fn require_fit(
 }
 
 /// Returns the checked master key if the data folder is encrypted. A plain folder needs none.
-pub(crate) fn unlock_node(config: &Config) -> Result<Option<MasterKey>, UnlockError> {
+pub fn unlock_node(config: &Config) -> Result<Option<MasterKey>, UnlockError> {
     let folder = &config.node.data_dir;
     let expected = read_key_fingerprint(folder)?;
     expected.map(|expected| unlock(folder, &expected, &config.node.master_key_file)).transpose()
 }
 
 /// Returns the checked key of the node's files, or `None` if they are plain.
-pub(crate) fn node_key(config: &Config) -> Result<Option<DiskKey>, UnlockError> {
+pub fn node_key(config: &Config) -> Result<Option<DiskKey>, UnlockError> {
     Ok(unlock_node(config)?.as_ref().map(MasterKey::disk_key))
 }
 
 /// Like [`node_key`], for a node that has only its devices left.
-pub(crate) fn key_of_devices(config: &Config) -> Result<Option<DiskKey>, UnlockError> {
+pub fn key_of_devices(config: &Config) -> Result<Option<DiskKey>, UnlockError> {
     let encrypted = config.devices.iter().find(|device| check_key(&device.path, None).is_err());
     let Some(device) = encrypted else { return Ok(None) };
     let key = load(&device.path, &config.node.master_key_file)?.disk_key();
@@ -123,7 +119,7 @@ pub(crate) fn key_of_devices(config: &Config) -> Result<Option<DiskKey>, UnlockE
 }
 
 /// Fails if any configured folder holds a device that this key, or the lack of one, does not fit.
-pub(crate) fn check_devices(config: &Config, key: Option<&DiskKey>) -> Result<(), OpenError> {
+pub fn check_devices(config: &Config, key: Option<&DiskKey>) -> Result<(), OpenError> {
     config.devices.iter().try_for_each(|device| check_key(&device.path, key))
 }
 
@@ -144,7 +140,7 @@ pub(crate) fn exposed_key<'a>(
 }
 
 /// Refuses to begin encrypting with a key that would lie on a disk that it should protect. Blocks.
-pub(crate) fn require_key_apart(config: &Config) -> Result<(), String> {
+pub fn require_key_apart(config: &Config) -> Result<(), String> {
     let devices = config.devices.iter().map(|device| device.path.as_path());
     let Some(advice) = exposed_key(config, devices) else { return Ok(()) };
     Err(format!("nothing was changed, because {advice}; then run this command again"))

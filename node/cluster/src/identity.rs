@@ -28,7 +28,7 @@ use crate::encryption;
 pub const IDENTITY_FILE: &str = "skep-node.json";
 
 /// The file by which a container notes that it has got its master key without a recovery sheet.
-pub(crate) const KEY_NOT_EXPORTED_MARK: &str = "key-not-exported";
+pub const KEY_NOT_EXPORTED_MARK: &str = "key-not-exported";
 
 const LOCK_FILE: &str = "skep-node.lock";
 const FILE_BYTES_MAX: u64 = 64 * 1024;
@@ -428,7 +428,7 @@ pub fn read_identity(folder: &Path) -> Result<Option<StoredIdentity>, IdentityEr
 }
 
 /// Reads the fingerprint of a folder's key without locking it. Returns `None` if it has no key.
-pub(crate) fn read_key_fingerprint(folder: &Path) -> Result<Option<String>, IdentityError> {
+pub fn read_key_fingerprint(folder: &Path) -> Result<Option<String>, IdentityError> {
     Ok(FolderNeeds::of(folder)?.key_fingerprint)
 }
 

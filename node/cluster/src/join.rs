@@ -7,9 +7,9 @@
 //! - Retrying an interrupted join with the same token and key yields the same node id.
 
 pub mod client;
-pub(crate) mod lost_key;
-pub(crate) mod roll_call;
-pub(crate) mod secret;
+pub mod lost_key;
+pub mod roll_call;
+pub mod secret;
 pub mod service;
 pub mod token;
 

@@ -11,21 +11,21 @@
 //! - No node or device is retired while a chunk record or a quorum depends on it.
 //! - The status takes bounded time, and reports a node that does not answer as silent.
 
-mod admin_wire;
-mod bottlenecks;
-mod cluster_actions;
-mod config;
-mod device_folders;
-mod disks;
-mod encryption;
-mod identity;
-mod join;
-mod known_nodes;
-mod master_key;
-mod node_errors;
-mod peers;
-mod rpc_server;
-mod status;
-mod tls;
-mod upgrade;
-mod writable;
+pub mod admin_wire;
+pub mod bottlenecks;
+pub mod cluster_actions;
+pub mod config;
+pub mod device_folders;
+pub mod disks;
+pub mod encryption;
+pub mod identity;
+pub mod join;
+pub mod known_nodes;
+pub mod master_key;
+pub mod node_errors;
+pub mod peers;
+pub mod rpc_server;
+pub mod status;
+pub mod tls;
+pub mod upgrade;
+pub mod writable;

@@ -3,9 +3,9 @@
 //! Invariant: a channel reaches only the node that it was created for. The peer is identified by
 //! its certificate, not by its address.
 
-pub(crate) mod diagnosis;
-pub(crate) mod lookup;
-pub(crate) mod stored_answers;
+pub mod diagnosis;
+pub mod lookup;
+pub mod stored_answers;
 
 use std::collections::BTreeMap;
 use std::fmt;

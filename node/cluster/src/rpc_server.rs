@@ -61,7 +61,7 @@ const JOINERS_MAX: usize = 32;
 /// The number of such connections that each address may have even when the port is busy.
 const JOINERS_MODEST: usize = 2;
 /// The maximum number of connections that peers without a certificate can hold.
-pub(crate) const STRANGERS_MAX: usize = HANDSHAKES_MAX + JOINERS_MAX;
+pub const STRANGERS_MAX: usize = HANDSHAKES_MAX + JOINERS_MAX;
 /// The maximum lifetime of a connection without a certificate. A join takes less time.
 const JOINER_TIME_MAX: Duration = Duration::from_secs(60);
 /// The processor time that is charged for such a connection. Its bytes cannot cost more.

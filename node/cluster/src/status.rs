@@ -4,10 +4,10 @@
 
 pub mod backup;
 pub mod backup_writer;
-pub(crate) mod causes;
+pub mod causes;
 mod connectors;
 mod deleted;
-mod details;
+pub mod details;
 pub(crate) mod device_warning;
 mod divergence;
 mod expiry;
@@ -20,12 +20,12 @@ mod room;
 mod rows;
 mod scrub;
 mod stop_check;
-pub(crate) mod verdict;
-pub(crate) mod voters;
+pub mod verdict;
+pub mod voters;
 mod waiting;
 mod webhooks;
-pub(crate) mod workers;
-pub(crate) mod working_voters;
+pub mod workers;
+pub mod working_voters;
 mod zones;
 
 use std::collections::BTreeMap;

@@ -10,22 +10,22 @@
 
 pub mod api;
 pub mod authority;
-pub(crate) mod authority_file;
+pub mod authority_file;
 mod client_verifier;
 pub mod credentials;
 pub mod peer_name;
 pub mod renewal;
 pub mod session;
 pub mod socket;
-pub(crate) mod unverified;
+pub mod unverified;
 pub mod verify;
 
 #[cfg(test)]
-pub(crate) mod testing;
+pub mod testing;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use skep_ports::tls::tls_provider as provider;
+pub use skep_ports::tls::tls_provider as provider;
 
 pub use authority::Authority;
 pub use credentials::NodeCredentials;

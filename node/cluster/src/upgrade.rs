@@ -8,7 +8,7 @@
 
 mod automatic;
 mod callers;
-pub(crate) mod old_peers;
+pub mod old_peers;
 mod status;
 
 use std::sync::{Arc, Weak};
@@ -32,8 +32,10 @@ use crate::cluster_actions::DEADLINE;
 use crate::identity::{DataFolder, IdentityError};
 use crate::join::client::root_cause;
 use crate::peers::NodePeers;
-pub(crate) use callers::LevelGuard;
-pub(crate) use status::{MemberLevels, UpgradeStatus, warning};
+pub use callers::LevelGuard;
+pub use status::MemberLevels;
+pub use status::UpgradeStatus;
+pub(crate) use status::warning;
 
 /// The lag up to which a voter counts towards a quorum when another node is about to stop.
 pub(crate) const VOTER_LAG_MS_MAX: u64 = 2_000;
@@ -41,13 +43,13 @@ pub(crate) const VOTER_LAG_MS_MAX: u64 = 2_000;
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Returns the version text of this node, which announces its highest level.
-pub(crate) fn version() -> String {
+pub fn version() -> String {
     Level::NEWEST.announce(env!("CARGO_PKG_VERSION"))
 }
 
 /// A node's part in upgrades.
 #[derive(Clone, Debug)]
-pub(crate) struct Upgrade {
+pub struct Upgrade {
     metadata: Metadata,
     peers: NodePeers,
     /// The reference is weak, so that an open connection cannot keep a stopped node's folder
@@ -57,7 +59,7 @@ pub(crate) struct Upgrade {
 
 /// A failed step of an upgrade.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum UpgradeError {
+pub enum UpgradeError {
     #[error("the upgrade cannot be finished yet, and nothing was changed:\n  {}", .0.join("\n  "))]
     NotReady(Vec<String>),
     #[error("node {node} was not prepared ({why}); run `skep upgrade finish` again once it works")]

@@ -12,13 +12,13 @@ use rustix::fs::{Access, access};
      `systemctl edit skep`, and restart the node. In a container, it must be on a volume",
     folder.display()
 )]
-pub(crate) struct UnwritableFolder {
+pub struct UnwritableFolder {
     folder: PathBuf,
     source: std::io::Error,
 }
 
 /// Checks that this process may write to a folder. It writes nothing.
-pub(crate) fn check_writable(folder: &Path) -> Result<(), UnwritableFolder> {
+pub fn check_writable(folder: &Path) -> Result<(), UnwritableFolder> {
     access(folder, Access::WRITE_OK)
         .map_err(|error| UnwritableFolder { folder: folder.to_owned(), source: error.into() })
 }

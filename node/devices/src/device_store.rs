@@ -33,6 +33,7 @@ mod progress;
 mod reader;
 mod record;
 mod recovery;
+mod replies;
 mod requests;
 mod reserve;
 mod scan;
@@ -62,21 +63,25 @@ use skep_frames::wire::FillLimit;
 use skep_placement::ids::{DeviceId, InstanceId, Revision};
 use tokio::sync::{mpsc, oneshot};
 
-pub(crate) use adoption::adopt;
-pub(crate) use candidates::SweepCandidates;
+pub use adoption::adopt;
+pub use candidates::SweepCandidates;
 pub use errors::{ChangeError, IndexError, OpenError, PutError, ReadError};
 pub use events::DeviceEvent;
 pub use failpoints::{FAILPOINTS, SKIP_SYNC};
 pub use files::{DeviceFiles, SegmentFile, Space, SystemFiles};
-pub(crate) use fullness::Fullness;
+pub use fullness::Fullness;
+pub use identity::RECORDS_FOLDER;
+pub use identity::check_key;
+pub use identity::is_key_copy;
+pub use identity::is_vacant;
+pub use identity::original_identity;
 pub use identity::{DeviceIdentity, GROWTH_MARK_FILE, IDENTITY_FILE, identity_of};
-pub(crate) use identity::{RECORDS_FOLDER, check_key, is_key_copy, is_vacant, original_identity};
 pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, RocksIndexes};
 pub use inspect::{InspectedRecord, SegmentInspection, inspect_segment};
 pub use options::{DeviceOptions, OptionFault};
-pub(crate) use progress::OpenProgress;
+pub use progress::OpenProgress;
 pub use record::{Location, RecordHeader, RecordKind};
-pub(crate) use recovery::needs_rebuild;
+pub use recovery::needs_rebuild;
 pub use segment::{RecordFault, SegmentClass, SegmentHeader};
 pub use shard::{BlockCheck, HeaderFault, ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 pub use usage::{DeviceStoreState, DeviceUsage};
@@ -176,12 +181,12 @@ impl DeviceStore {
 
     /// Returns true if recovery at startup found that records may have been lost, and the cluster
     /// may not have been told yet.
-    pub(crate) fn has_unreported_loss(&self) -> bool {
+    pub fn has_unreported_loss(&self) -> bool {
         self.has_unreported_loss.load(Ordering::Relaxed)
     }
 
     /// Records that the cluster knows about the lost records.
-    pub(crate) async fn note_loss_reported(&self) {
+    pub async fn note_loss_reported(&self) {
         self.has_unreported_loss.store(false, Ordering::Relaxed);
         let mark = self.shared.folder.join(recovery::LOSS_MARK);
         // Ignore errors. If the marker file stays, the only cost is a needless scrub after the next
@@ -191,11 +196,11 @@ impl DeviceStore {
 
     /// Returns true if the index should be compared with the chunk records: once after the opening,
     /// and whenever it has dropped a damaged record.
-    pub(crate) fn take_check_request(&self) -> bool {
+    pub fn take_check_request(&self) -> bool {
         self.shared.needs_check.swap(false, Ordering::AcqRel)
     }
 
-    pub(crate) fn sweep_candidates(&self) -> Arc<SweepCandidates> {
+    pub fn sweep_candidates(&self) -> Arc<SweepCandidates> {
         Arc::clone(&self.shared.candidates)
     }
 
@@ -217,22 +222,18 @@ impl DeviceStore {
     }
 
     /// Returns the part of the reserve that [`FillLimit::HalfReserve`] may use at this usage.
-    pub(crate) fn spare_reserve_bytes(&self, usage: &DeviceUsage) -> u64 {
+    pub fn spare_reserve_bytes(&self, usage: &DeviceUsage) -> u64 {
         let space = Space { total_bytes: usage.total_bytes, free_bytes: usage.free_bytes };
         self.shared.reserve.spare(space)
     }
 
     /// Returns the number by which the kernel knows the device's file system.
-    pub(crate) fn file_system(&self) -> Option<u64> {
+    pub fn file_system(&self) -> Option<u64> {
         Some(rustix::fs::stat(&self.shared.folder).ok()?.st_dev)
     }
 
     /// Stores a shard like [`Self::put`], but counts the device as full at `limit`.
-    pub(crate) async fn put_within(
-        &self,
-        record: ShardRecord,
-        limit: FillLimit,
-    ) -> Result<(), PutError> {
+    pub async fn put_within(&self, record: ShardRecord, limit: FillLimit) -> Result<(), PutError> {
         let (answer, answered) = oneshot::channel();
         let writes = self.queues().ok_or(PutError::Closed)?.writes;
         writes
@@ -306,7 +307,7 @@ impl DeviceStore {
 
     /// Lists the shards that follow `after`, in key order. `limit` is capped at `LIST_LIMIT_MAX`.
     /// An empty page marks the end.
-    pub(crate) async fn list(
+    pub async fn list(
         &self,
         after: Option<ShardKey>,
         limit: usize,
@@ -329,12 +330,12 @@ impl DeviceStore {
     }
 
     /// Returns true if the file system had no room for the last shard, although it reported enough.
-    pub(crate) fn was_refused(&self) -> bool {
+    pub fn was_refused(&self) -> bool {
         self.shared.was_refused.load(Ordering::Relaxed)
     }
 
     /// Returns the moving average of the time that a batch waits for its sync.
-    pub(crate) fn sync_micros(&self) -> u64 {
+    pub fn sync_micros(&self) -> u64 {
         self.shared.counts.sync_micros.load(Ordering::Relaxed)
     }
 

@@ -6,22 +6,22 @@ use std::path::Path;
 use skep_metadata::level::Level;
 
 /// The format of device folders, and that of data folders and backups at level 1.
-pub(crate) const FORMAT: u32 = 4;
+pub const FORMAT: u32 = 4;
 /// From level 2, the format of a data folder or a backup is this number plus its level.
 const LEVEL_BASE: u32 = 100;
 
 /// Returns the format of a data folder or a backup at a level.
-pub(crate) fn format_at(level: Level) -> u32 {
+pub fn format_at(level: Level) -> u32 {
     if level == Level::ONE { FORMAT } else { LEVEL_BASE + level.0 }
 }
 
 /// Returns the level of a data folder or a backup, or `None` if this version cannot read it.
-pub(crate) fn level_of(format: u32) -> Option<Level> {
+pub fn level_of(format: u32) -> Option<Level> {
     (Level::ONE.0..=Level::NEWEST.0).map(Level).find(|level| format_at(*level) == format)
 }
 
 /// Returns the error message for a "data", "device" or "backup" folder with another format.
-pub(crate) fn refusal(kind: &str, folder: &Path, found: u32) -> String {
+pub fn refusal(kind: &str, folder: &Path, found: u32) -> String {
     let folder = folder.display();
     if found > format_at(Level::NEWEST) {
         return format!(

@@ -10,7 +10,7 @@
 //! - The segments are the truth. The index can always be built again from them.
 //! - A small file is replaced atomically, so a crash leaves the old one or the new one.
 
-mod device_store;
-mod durable_file;
-mod file_system_type;
-mod folder_format;
+pub mod device_store;
+pub mod durable_file;
+pub mod file_system_type;
+pub mod folder_format;

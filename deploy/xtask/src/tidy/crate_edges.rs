@@ -3,8 +3,9 @@
 use super::{Finding, SourceFile};
 use toml::{Table, Value};
 
-/// Each workspace crate and the workspace crates that it may depend on.
-const EDGES: [(&str, &[&str]); 15] = [
+/// Each workspace crate and the workspace crates that it may depend on, directly or through one of
+/// them. Of the product's crates, only the binary depends on `skep-api`.
+const EDGES: [(&str, &[&str]); 19] = [
     ("skep-heap", &[]),
     ("skep-cipher", &[]),
     ("skep-placement", &[]),
@@ -12,53 +13,16 @@ const EDGES: [(&str, &[&str]); 15] = [
     ("skep-admission", &["skep-heap", "skep-placement"]),
     ("base2histogram", &[]),
     ("skep-metadata", &["skep-placement"]),
-    (
-        "skep-raft",
-        &["skep-admission", "skep-cipher", "skep-heap", "skep-metadata", "skep-placement"],
-    ),
-    (
-        "skep-api",
-        &[
-            "skep-admission",
-            "skep-cipher",
-            "skep-convert",
-            "skep-heap",
-            "skep-raft",
-            "skep-metadata",
-            "skep-placement",
-        ],
-    ),
+    ("skep-raft", &["skep-admission", "skep-cipher", "skep-metadata"]),
+    ("skep-ports", &["skep-raft"]),
+    ("skep-api", &["skep-convert", "skep-ports"]),
     ("skep-frames", &["skep-placement"]),
-    (
-        "skep",
-        &[
-            "skep-admission",
-            "skep-api",
-            "skep-cipher",
-            "skep-convert",
-            "skep-heap",
-            "skep-frames",
-            "skep-raft",
-            "skep-metadata",
-            "skep-placement",
-        ],
-    ),
-    (
-        "skep-chaos-tests",
-        &[
-            "skep",
-            "skep-api",
-            "skep-frames",
-            "skep-raft",
-            "skep-metadata",
-            "skep-placement",
-            "skep-bench",
-        ],
-    ),
-    (
-        "skep-bench",
-        &["skep", "skep-api", "skep-frames", "skep-raft", "skep-metadata", "skep-placement"],
-    ),
+    ("skep-devices", &["skep-frames", "skep-raft"]),
+    ("skep-chunks", &["skep-devices", "skep-ports"]),
+    ("skep-cluster", &["skep-chunks"]),
+    ("skep", &["skep-api", "skep-cluster"]),
+    ("skep-chaos-tests", &["skep-bench"]),
+    ("skep-bench", &["skep"]),
     (FOR_BENCHES, &[]),
     ("xtask", &[]),
 ];
@@ -71,7 +35,7 @@ const RESERVED: [(&str, &[&str]); 8] = [
     ("openraft", &["skep-raft"]),
     ("aes", &["skep-cipher"]),
     ("ctr", &["skep-cipher"]),
-    ("rocksdb", &["skep-cipher", "skep-raft", "skep"]),
+    ("rocksdb", &["skep-cipher", "skep-raft", "skep-devices", "skep-cluster", "skep"]),
     ("axum", &["skep-api"]),
     ("criterion", &[FOR_BENCHES]),
     ("reed-solomon-erasure", &["skep-placement", "skep-chaos-tests", "skep-bench", "xtask"]),
@@ -102,13 +66,13 @@ fn check_manifest(file: &SourceFile) -> Vec<Finding> {
     if manifest.contains_key("workspace") {
         return Vec::new();
     }
-    let Some((_, may)) = EDGES.iter().find(|(known, _)| *known == name) else {
+    if !EDGES.iter().any(|(known, _)| *known == name) {
         return vec![Finding::new(
             &file.path,
             0,
             format!("unknown crate `{name}`: add it to EDGES in tidy/crate_edges.rs"),
         )];
-    };
+    }
     let mut findings = Vec::new();
     if dependencies(&manifest, &["dependencies", "build-dependencies"])
         .iter()
@@ -124,7 +88,7 @@ fn check_manifest(file: &SourceFile) -> Vec<Finding> {
         dependencies(&manifest, &["dependencies", "dev-dependencies", "build-dependencies"])
     {
         let ours = dependency != FOR_BENCHES && EDGES.iter().any(|(known, _)| *known == dependency);
-        if ours && !may.contains(&dependency.as_str()) {
+        if ours && !may_use(name, &dependency) {
             findings.push(Finding::new(
                 &file.path,
                 0,
@@ -143,6 +107,11 @@ fn check_manifest(file: &SourceFile) -> Vec<Finding> {
         }
     }
     findings
+}
+
+fn may_use(user: &str, used: &str) -> bool {
+    let mut below = EDGES.iter().filter(|(name, _)| *name == user).flat_map(|(_, below)| *below);
+    below.any(|name| *name == used || may_use(name, used))
 }
 
 /// Names of packages in dependency tables of these kinds.
@@ -207,6 +176,14 @@ mod tests {
             1,
             "nobody depends on deploy"
         );
+    }
+
+    #[test]
+    fn the_storage_and_the_api_meet_only_at_the_ports() {
+        for storage in ["skep-devices", "skep-chunks", "skep-cluster"] {
+            assert!(!may_use(storage, "skep-api") && !may_use("skep-api", storage), "{storage}");
+        }
+        assert!(may_use("skep-cluster", "skep-ports") && may_use("skep", "skep-devices"));
     }
 
     #[test]

@@ -59,7 +59,7 @@ impl DueSteps {
 }
 
 /// Returns the scheme that a pool is about to take, if that is another than it has.
-pub(crate) fn next_scheme(
+pub fn next_scheme(
     map: &ClusterMap,
     health: &DeviceHealth,
     id: PoolId,

@@ -36,7 +36,7 @@ const REPEAT_AFTER: Duration = Duration::from_secs(5 * 60);
 const CHUNKS_AT_ONCE: usize = 32;
 
 /// Checks devices until the future is dropped.
-pub(crate) async fn run(
+pub async fn run(
     metadata: Metadata,
     maps: ClusterMaps,
     local: LocalDevices,

@@ -20,7 +20,7 @@ use crate::chunk_rpc::server::LocalDevices;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reports losses until the future is dropped.
-pub(crate) async fn run(metadata: Metadata, local: LocalDevices) {
+pub async fn run(metadata: Metadata, local: LocalDevices) {
     loop {
         let damaged = local.iter().find(|(_, store)| store.has_unreported_loss());
         if let Some((device, store)) = damaged {
@@ -43,6 +43,6 @@ pub(crate) async fn run(metadata: Metadata, local: LocalDevices) {
 
 /// Returns true if a device reported lost records at `loss_at`, and the datasource's scrub has not
 /// read all its shards since.
-pub(crate) fn is_unchecked(loss_at: u64, datasource: &meta::ScrubRecord) -> bool {
+pub fn is_unchecked(loss_at: u64, datasource: &meta::ScrubRecord) -> bool {
     datasource.pass.unwrap_or_default().completed_request < loss_at
 }

@@ -152,7 +152,7 @@ impl PlacementWorker {
 
 /// Lays out the pools of a new cluster before its node serves, if its disks allow a better profile
 /// than the first. Otherwise the first uploads would get no parity.
-pub(crate) async fn place_first(
+pub async fn place_first(
     metadata: &Metadata,
     disks: BTreeMap<DeviceId, Disk>,
 ) -> Result<(), Failure> {

@@ -39,7 +39,7 @@ const OUTAGE_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// The worker that checks stored shards.
 #[derive(Clone, Debug)]
-pub(crate) struct ScrubWorker {
+pub struct ScrubWorker {
     metadata: Metadata,
     maps: ClusterMaps,
     chunks: Chunks,
@@ -249,7 +249,7 @@ fn count(result: &'static str, shards: u32) -> u64 {
 
 /// Makes all replicas of a group hash and compare their rows. `request` is the stamp of the scrub
 /// request that caused this, or 0.
-pub(crate) async fn compare_replicas(
+pub async fn compare_replicas(
     metadata: &Metadata,
     group: GroupId,
     request: u64,

@@ -10,7 +10,7 @@
 //! unreferenced. So no command in flight can add a reference to a shard that the sweep deletes.
 
 mod device;
-pub(crate) mod unknown;
+pub mod unknown;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

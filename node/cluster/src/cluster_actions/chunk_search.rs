@@ -19,7 +19,7 @@ pub(super) const SLICE: Duration = Duration::from_secs(15);
 /// The time within which the next request must follow.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The words with which the refusal of an unfinished search begins.
-pub(crate) const UNFINISHED: &str = "the check needs more time";
+pub const UNFINISHED: &str = "the check needs more time";
 
 /// The facts on which the verdict on an examined chunk depends.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -194,7 +194,7 @@ pub(super) fn warn_of_backups(view: &SystemView, mut action: PreparedAction) -> 
 
 /// Looks up a node by id, or else by name. If a current node and a removed one share the name, the
 /// current node is chosen.
-pub(crate) fn find(view: &SystemView, name: &str) -> Result<meta::NodeRecord, Failure> {
+pub fn find(view: &SystemView, name: &str) -> Result<meta::NodeRecord, Failure> {
     let mut nodes = view.nodes()?;
     if let Some(node) = nodes.iter().find(|node| node.id.to_string() == name) {
         return Ok(node.clone());

@@ -26,7 +26,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const ORPHANED_AFTER: Duration = Duration::from_secs(120);
 
 /// The worker that completes removals.
-pub(crate) struct RemovalWorker {
+pub struct RemovalWorker {
     actions: ClusterActions,
     worker: WorkerHandle,
     /// For each leaving node or device, the time since which no chunk record has referenced it. The

@@ -28,7 +28,7 @@ const CONVERTERS_MAX: u64 = 3;
 
 /// The sizes that follow from an amount of memory.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct MemoryPlan {
+pub struct MemoryPlan {
     usable_mib: u64,
 }
 

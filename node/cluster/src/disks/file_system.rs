@@ -28,7 +28,7 @@ enum FolderUse {
 }
 
 /// Returns the warnings about the folders of a configuration.
-pub(crate) fn configured_warnings(config: &Config) -> Vec<Warning> {
+pub fn configured_warnings(config: &Config) -> Vec<Warning> {
     warnings(&config.node.data_dir, config.devices.iter().map(|device| device.path.as_path()))
 }
 
@@ -63,19 +63,19 @@ fn warning(folder: &Path, purpose: FolderUse, file_system: u32) -> Option<Warnin
 }
 
 /// Returns true if two folders, which need not exist yet, are on one file system.
-pub(crate) fn is_shared(one: &Path, other: &Path) -> bool {
+pub fn is_shared(one: &Path, other: &Path) -> bool {
     let mounted = |path: &Path| Mount::of(path).map(|mount| mount.file_system);
     number(one) == number(other) || mounted(one).is_some_and(|it| mounted(other) == Some(it))
 }
 
 /// Returns the number by which the kernel knows the file system of a folder, which need not exist.
-pub(crate) fn number(folder: &Path) -> Option<u64> {
+pub fn number(folder: &Path) -> Option<u64> {
     Some(folder.ancestors().find_map(|it| it.metadata().ok())?.dev())
 }
 
 /// Refuses the devices of a sole node if some, but not all, share a file system. They would seem to
 /// survive the loss of a disk, although a chunk can have two shards on one.
-pub(crate) fn check_apart(devices: &[&Path]) -> Result<(), FolderRefusal> {
+pub fn check_apart(devices: &[&Path]) -> Result<(), FolderRefusal> {
     let Some([kept, surplus]) = partly_shared(devices, is_shared) else { return Ok(()) };
     Err(FolderRefusal::SharedDisk { surplus: surplus.to_owned(), kept: kept.to_owned() })
 }

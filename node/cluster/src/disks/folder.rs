@@ -74,7 +74,7 @@ impl From<FolderRefusal> for NodeStartError {
 }
 
 /// Checks that a folder is empty or does not exist.
-pub(crate) fn check_unused(folder: &Path) -> Result<(), FolderRefusal> {
+pub fn check_unused(folder: &Path) -> Result<(), FolderRefusal> {
     if let Some(found) = identity_of(folder)? {
         return Err(FolderRefusal::Copied { folder: folder.to_owned(), found });
     }
@@ -142,7 +142,7 @@ pub(super) fn check_mounted(entry: &DeviceFolder, data_folder: &Path) -> Result<
 }
 
 /// Returns the top folder of the file system that holds a folder, or would hold it.
-pub(crate) fn mount_point(folder: &Path) -> Option<PathBuf> {
+pub fn mount_point(folder: &Path) -> Option<PathBuf> {
     let real = folder.ancestors().find_map(|path| path.canonicalize().ok())?;
     // A bind mount has the device number of its source, but a mount id of its own.
     let number = |path: &Path| Some((path.metadata().ok()?.dev(), mount_id(path)));
@@ -151,7 +151,7 @@ pub(crate) fn mount_point(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Resolves the symbolic links in the part of a path that exists.
-pub(crate) fn resolved(path: &Path) -> PathBuf {
+pub fn resolved(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_missing| match (path.parent(), path.file_name()) {
         (Some(parent), Some(name)) => resolved(parent).join(name),
         _ => path.to_owned(),

@@ -14,16 +14,16 @@ use crate::device_folders::DeviceFolder;
 use crate::node_errors::NodeStartError;
 
 /// The reason why a device refuses requests during its opening.
-pub(crate) const BEING_OPENED: &str = "its index is being rebuilt";
+pub const BEING_OPENED: &str = "its index is being rebuilt";
 
 /// The openings that are under way. Dropping this cancels them.
 #[derive(Default)]
-pub(crate) struct DeviceOpenings {
+pub struct DeviceOpenings {
     tasks: JoinSet<FinishedOpening>,
     progress: BTreeMap<DeviceId, Arc<OpenProgress>>,
 }
 
-pub(crate) struct FinishedOpening {
+pub struct FinishedOpening {
     pub(crate) id: DeviceId,
     pub(crate) store: Result<DeviceStore, NodeStartError>,
 }

@@ -42,7 +42,7 @@ const REINDEX_PAUSE: Duration = Duration::from_secs(15);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The task that watches this node's device folders.
-pub(crate) struct DiskWatcher {
+pub struct DiskWatcher {
     actions: ClusterActions,
     local: LocalDevices,
     worker: WorkerHandle,

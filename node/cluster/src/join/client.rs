@@ -107,10 +107,7 @@ fn check_key_file(path: &Path, cluster: ClusterId) -> Result<(), MasterKeyError>
 }
 
 /// Derives a token from the join secret, with the help of the first seed that has the same one.
-pub(crate) async fn token_from(
-    secret: &JoinSecret,
-    seeds: &[String],
-) -> Result<JoinToken, JoinError> {
+pub async fn token_from(secret: &JoinSecret, seeds: &[String]) -> Result<JoinToken, JoinError> {
     let (mut reasons, mut refusal) = (Vec::new(), None);
     for seed in seeds {
         if let Err(error) = lookup::first_answer(seed).await {
@@ -171,7 +168,7 @@ fn is_refusal(status: &Status) -> bool {
 }
 
 /// Returns the message of a status's root cause.
-pub(crate) fn root_cause(status: &Status) -> String {
+pub fn root_cause(status: &Status) -> String {
     let mut cause: Option<&dyn std::error::Error> = std::error::Error::source(status);
     let mut text = status.message().to_owned();
     while let Some(error) = cause {

@@ -16,7 +16,7 @@ use crate::master_key::MasterKey;
 use crate::tls::{NodeCredentials, authority_file};
 
 /// Stores the key from the first seed that sends the right one. A seed of an older release refuses.
-pub(crate) async fn fetch(
+pub async fn fetch(
     config: &Config,
     own: StoredIdentity,
     secret: &JoinSecret,

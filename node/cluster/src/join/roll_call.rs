@@ -29,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A node that belongs to no cluster.
 #[derive(Clone, Debug)]
-pub(crate) struct EmptyNode {
+pub struct EmptyNode {
     pub(crate) name: String,
     pub(crate) is_founder: bool,
 }
@@ -46,7 +46,7 @@ enum Reply {
 
 /// The result of asking all nodes once.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub enum Verdict {
     ClusterExists,
     AllEmpty,
     /// The text says what this node waits for.
@@ -55,7 +55,7 @@ pub(crate) enum Verdict {
 
 /// One node's part in the roll call.
 #[derive(Clone)]
-pub(crate) struct RollCall {
+pub struct RollCall {
     pub(crate) secret: JoinSecret,
     pub(crate) own: EmptyNode,
     /// The RPC address that this node advertises.

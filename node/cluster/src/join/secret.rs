@@ -23,7 +23,7 @@ const FILE_BYTES_MAX: u64 = 4_096;
 
 /// The contents of `rpc.join_secret_file`.
 #[derive(Clone)]
-pub(crate) struct JoinSecret(hmac::Key);
+pub struct JoinSecret(hmac::Key);
 
 /// The reason why a file gives no join secret.
 #[derive(Debug, thiserror::Error)]

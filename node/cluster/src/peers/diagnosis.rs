@@ -8,7 +8,7 @@ use time::{Date, OffsetDateTime};
 
 /// A known cause of a failed connection. It travels inside an [`io::Error`].
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Diagnosis {
+pub enum Diagnosis {
     #[error("the lookup of {address} is slow: check the name servers in /etc/resolv.conf")]
     SlowLookup { address: String },
     #[error(

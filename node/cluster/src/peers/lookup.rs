@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use super::diagnosis::Diagnosis;
 
 /// The duration from which a lookup is reported as slow.
-pub(crate) const SLOW_AFTER: Duration = Duration::from_secs(1);
+pub const SLOW_AFTER: Duration = Duration::from_secs(1);
 /// The pause between two lookups of a name.
 const LOOKUP_PAUSE: Duration = Duration::from_millis(500);
 /// How long one address of a name is tried alone, and how long a refused connection waits for a
@@ -105,7 +105,7 @@ pub(super) fn assume(address: &str, answer: Vec<SocketAddr>) {
 }
 
 /// Waits for the first lookup of an address, so that it does not use up the time of a call.
-pub(crate) async fn first_answer(address: &str) -> io::Result<()> {
+pub async fn first_answer(address: &str) -> io::Result<()> {
     let lookup = Lookup::begin(address);
     lookup.wait(FIRST_ANSWER_TIMEOUT, |it| it.ended_at.is_some() || !it.answer.is_empty()).await;
     if lookup.has_answer() { Ok(()) } else { Err(lookup.error()) }

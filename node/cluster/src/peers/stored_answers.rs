@@ -20,7 +20,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 type Answers = BTreeMap<String, Vec<SocketAddr>>;
 
 /// Hands the stored answers to [`lookup`]. Blocks.
-pub(crate) fn load(data_folder: &Path) {
+pub fn load(data_folder: &Path) {
     let Ok(Some(text)) = durable_file::read(&data_folder.join(FILE), FILE_BYTES_MAX) else {
         return;
     };
@@ -30,7 +30,7 @@ pub(crate) fn load(data_folder: &Path) {
 }
 
 /// Stores the answers for the book's names whenever they have changed, until `stop` is cancelled.
-pub(crate) async fn keep(book: Arc<AddressBook>, data_folder: PathBuf, stop: CancellationToken) {
+pub async fn keep(book: Arc<AddressBook>, data_folder: PathBuf, stop: CancellationToken) {
     let mut stored = Answers::new();
     while !stop.is_cancelled() {
         stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await;

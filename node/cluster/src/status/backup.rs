@@ -19,7 +19,7 @@ const BACKUP_LAST_SUCCESS: &str = "skep_backup_last_success_timestamp_seconds";
 const OVERDUE_SECONDS: u64 = 600;
 const SECOND_MICROS: u64 = 1_000_000;
 
-pub(crate) fn describe() {
+pub fn describe() {
     describe_gauge!(
         BACKUP_LAST_SUCCESS,
         Unit::Seconds,
@@ -27,18 +27,18 @@ pub(crate) fn describe() {
     );
 }
 
-pub(crate) fn export(record: &BackupRecord) {
+pub fn export(record: &BackupRecord) {
     let since_epoch = Duration::from_secs(record.last_success_at / SECOND_MICROS);
     gauge!(BACKUP_LAST_SUCCESS).set(since_epoch.as_secs_f64());
 }
 
 /// Returns true if a time is clearly more than `wait_seconds` away.
-pub(crate) fn is_beyond(at: u64, wait_seconds: u64, now: u64) -> bool {
+pub fn is_beyond(at: u64, wait_seconds: u64, now: u64) -> bool {
     at.saturating_sub(now) / SECOND_MICROS > wait_seconds.saturating_add(BACKUP_LEASE_SECONDS)
 }
 
 /// Returns true if only a clock that was ahead can have put the next run so far off.
-pub(crate) fn is_misdated(schedule: &BackupSchedule, now: u64) -> bool {
+pub fn is_misdated(schedule: &BackupSchedule, now: u64) -> bool {
     let is_first = schedule.due_at == schedule.first_at;
     let wait = if is_first { BACKUP_FIRST_WAIT_SECONDS_MAX } else { schedule.every_seconds };
     is_beyond(schedule.due_at, wait, now)
@@ -46,7 +46,7 @@ pub(crate) fn is_misdated(schedule: &BackupSchedule, now: u64) -> bool {
 
 /// Returns the record without the runs whose leases have lapsed, and without a success in the
 /// future, which would silence the alert for missing backups.
-pub(crate) fn current(metadata: &Metadata, view: &SystemView) -> BackupRecord {
+pub fn current(metadata: &Metadata, view: &SystemView) -> BackupRecord {
     let stored = view.cluster().ok().flatten().and_then(|cluster| cluster.backup);
     let (mut record, now) = (*stored.unwrap_or_default(), cluster_now(metadata));
     record.running.retain(|_, run| run.held_until > now);
@@ -57,7 +57,7 @@ pub(crate) fn current(metadata: &Metadata, view: &SystemView) -> BackupRecord {
 }
 
 /// Returns true if backups have a schedule, by which the status judges them.
-pub(crate) fn is_scheduled(metadata: &Metadata) -> bool {
+pub fn is_scheduled(metadata: &Metadata) -> bool {
     current(metadata, &metadata.system_stale()).schedule.is_some()
 }
 

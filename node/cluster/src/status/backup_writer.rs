@@ -6,7 +6,7 @@ use skep_placement::ids::NodeId;
 use skep_ports::Warning;
 
 /// The error of a schedule that can never run again.
-pub(crate) const WRITER_REMOVED: &str = "the node that wrote this folder was removed; run `skep \
+pub const WRITER_REMOVED: &str = "the node that wrote this folder was removed; run `skep \
                                          backup schedule TARGET` on another node";
 
 /// Returns the words to add to the description of a node's removal.

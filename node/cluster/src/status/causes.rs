@@ -13,7 +13,7 @@ const NAMED_MAX: usize = 3;
 const NAMED_BYTES_MAX: usize = 120;
 
 /// Names the first faults of a cause, and counts the others.
-pub(crate) fn summary(WarningCause { warnings, .. }: &WarningCause) -> String {
+pub fn summary(WarningCause { warnings, .. }: &WarningCause) -> String {
     let fits = |count: &usize| warnings[..*count].concat().len() <= NAMED_BYTES_MAX;
     let named = (1..=warnings.len().min(NAMED_MAX)).rfind(fits).unwrap_or(1);
     let text = warnings[..named].join("; ").replace(char::is_control, "?");
@@ -24,7 +24,7 @@ pub(crate) fn summary(WarningCause { warnings, .. }: &WarningCause) -> String {
 }
 
 /// Returns the causes of a status's faults, followed by the warnings that are no faults.
-pub(crate) fn of_status(status: &ClusterStatus, now_seconds: u64) -> Vec<WarningCause> {
+pub fn of_status(status: &ClusterStatus, now_seconds: u64) -> Vec<WarningCause> {
     let verdict = StatusVerdict::of(&serde_json::json!(status), now_seconds);
     let is_remark = |warning: &&Warning| warning.kind.severity() == WarningSeverity::Remark;
     let remarks: Vec<&Warning> = status.warnings.iter().filter(is_remark).collect();
@@ -32,7 +32,7 @@ pub(crate) fn of_status(status: &ClusterStatus, now_seconds: u64) -> Vec<Warning
 }
 
 /// Returns the causes in the order of their first faults, but a shortage of room last.
-pub(crate) fn of(faults: &[&Warning]) -> Vec<WarningCause> {
+pub fn of(faults: &[&Warning]) -> Vec<WarningCause> {
     use WarningKind::{
         AllDevicesFull, DeviceNearlyFull, NoQuorum, NodeRemoved, NodeSilent, RoomShort, Unknown,
     };

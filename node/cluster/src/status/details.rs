@@ -21,7 +21,7 @@ use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeTls, renewal};
 
 /// The words that precede each fault in the status and in `ok-to-stop`.
-pub(crate) const CANNOT_RESTART: &str = "could not start again";
+pub const CANNOT_RESTART: &str = "could not start again";
 
 /// The source of this node's own facts.
 #[derive(Clone, Debug)]

@@ -11,7 +11,7 @@ const DEVICE_FREE_PERCENT_MIN: u64 = 5;
 
 /// The faults of a cluster.
 #[derive(Debug)]
-pub(crate) struct StatusVerdict {
+pub struct StatusVerdict {
     pub(crate) critical: Vec<Warning>,
     pub(crate) warnings: Vec<Warning>,
 }
@@ -91,7 +91,7 @@ fn is_nearly_full(device: &Value) -> bool {
     device["state"] == "full" || free < total / 100 * DEVICE_FREE_PERCENT_MIN
 }
 
-pub(crate) fn rows<'a>(status: &'a Value, name: &str) -> &'a [Value] {
+pub fn rows<'a>(status: &'a Value, name: &str) -> &'a [Value] {
     status[name].as_array().map(Vec::as_slice).unwrap_or_default()
 }
 

@@ -17,10 +17,7 @@ use super::working_voters::{STEADY_LAG_MS_MAX, Voters, leader_among, voter_nodes
 /// Returns the reports of the replicas that are current members of their group. A node may still
 /// run a replica that was removed from its group, or that dates from before a recovery of the
 /// group. The state of such a replica no longer changes, so it is left out.
-pub(crate) fn current_replicas(
-    groups: &[GroupRecord],
-    replicas: &[ReplicaStatus],
-) -> Vec<ReplicaStatus> {
+pub fn current_replicas(groups: &[GroupRecord], replicas: &[ReplicaStatus]) -> Vec<ReplicaStatus> {
     let is_current = |replica: &&ReplicaStatus| {
         groups.iter().any(|group| {
             (group.id, group.generation) == (replica.group, replica.generation)

@@ -19,7 +19,7 @@ use crate::admin_wire::ListWorkersRequest;
 use crate::admin_wire::admin_client::AdminClient;
 
 /// Returns the status of this node's workers.
-pub(crate) fn local(metadata: &Metadata) -> Vec<WorkerStatus> {
+pub fn local(metadata: &Metadata) -> Vec<WorkerStatus> {
     let reports = metadata.workers().reports().into_iter();
     reports.map(|report| WorkerStatus::of(metadata.node().0, report)).collect()
 }

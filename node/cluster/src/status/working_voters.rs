@@ -7,7 +7,7 @@ use skep_raft::wire::raft::v1::{FaultKind, MemberLag, NodeFault, ReplicaStatus};
 
 /// The lag that a working voter may have in reports that are watched all the time, and so must not
 /// change with a burst of writes.
-pub(crate) const STEADY_LAG_MS_MAX: u64 = 10_000;
+pub const STEADY_LAG_MS_MAX: u64 = 10_000;
 
 /// The reason why a group cannot count on a voter.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -20,7 +20,7 @@ pub(crate) enum Flaw {
 
 /// The nodes that vote in one group, each with its flaw.
 #[derive(Debug, Default)]
-pub(crate) struct Voters(BTreeMap<u64, Option<Flaw>>);
+pub struct Voters(BTreeMap<u64, Option<Flaw>>);
 
 impl Voters {
     /// Judges the voters on `nodes` by the reports of a group's replicas.
@@ -97,7 +97,7 @@ pub(crate) fn leader_among<'a>(
 }
 
 /// Returns the nodes of the voters that a replica knows.
-pub(crate) fn voter_nodes(replica: &ReplicaStatus) -> impl Iterator<Item = u64> {
+pub fn voter_nodes(replica: &ReplicaStatus) -> impl Iterator<Item = u64> {
     replica.nodes.iter().filter(|it| replica.voters.contains(&it.raft_id)).map(|it| it.node)
 }
 

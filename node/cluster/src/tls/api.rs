@@ -26,7 +26,7 @@ pub fn server_config(
 
 /// The certificate that new connections get. It always matches its key.
 #[derive(Debug)]
-pub(crate) struct ServedCertificate {
+pub struct ServedCertificate {
     certificate_file: PathBuf,
     key_file: PathBuf,
     pair: RwLock<Arc<CertifiedKey>>,

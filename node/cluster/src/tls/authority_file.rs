@@ -23,7 +23,7 @@ fn read(data_folder: &Path) -> Option<Vec<u8>> {
 }
 
 /// Stores the sealed key, unless it is empty or already there. Blocks.
-pub(crate) fn store(data_folder: &Path, sealed_key: &[u8]) -> Result<(), FileError> {
+pub fn store(data_folder: &Path, sealed_key: &[u8]) -> Result<(), FileError> {
     if sealed_key.is_empty() || read(data_folder).as_deref() == Some(sealed_key) {
         return Ok(());
     }
@@ -31,21 +31,14 @@ pub(crate) fn store(data_folder: &Path, sealed_key: &[u8]) -> Result<(), FileErr
 }
 
 /// Loads the authority with this certificate, unless the copy is missing or damaged. Blocks.
-pub(crate) fn open(
-    data_folder: &Path,
-    certificate: &[u8],
-    master: &MasterKey,
-) -> Option<Authority> {
+pub fn open(data_folder: &Path, certificate: &[u8], master: &MasterKey) -> Option<Authority> {
     let key = master.open(SealPurpose::AuthorityKey, &read(data_folder)?).ok()?;
     Authority::from_parts(certificate, &key).ok()
 }
 
 /// Returns the stored credentials if they are valid now, and otherwise renews them in memory.
 /// Returns `None` if that is not possible. Blocks.
-pub(crate) fn valid_credentials(
-    config: &Config,
-    stored: &NodeCredentials,
-) -> Option<NodeCredentials> {
+pub fn valid_credentials(config: &Config, stored: &NodeCredentials) -> Option<NodeCredentials> {
     let now = OffsetDateTime::now_utc();
     if renewal::verify(stored, now).is_ok() {
         return Some(stored.clone());

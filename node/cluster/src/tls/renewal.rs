@@ -47,7 +47,7 @@ pub fn is_due(certificate: &CertificateDer<'_>, now: OffsetDateTime) -> Result<b
 }
 
 /// Verifies a node's own certificate as a peer would whose clock shows `now`.
-pub(crate) fn verify(credentials: &NodeCredentials, now: OffsetDateTime) -> Result<(), TlsError> {
+pub fn verify(credentials: &NodeCredentials, now: OffsetDateTime) -> Result<(), TlsError> {
     let cluster = credentials.name()?.cluster;
     let verifier = NodeVerifier::by_authority(&credentials.authority, cluster, Expected::AnyNode)?;
     let since_epoch = (now - OffsetDateTime::UNIX_EPOCH).try_into().unwrap_or_default();

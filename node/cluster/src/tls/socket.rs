@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 const READ_BUFFER_BYTES: usize = 128 << 10;
 
 /// The most bytes that a shard connection encrypts for one system call.
-pub(crate) const SHARD_WRITE_BYTES: usize = 256 << 10;
+pub const SHARD_WRITE_BYTES: usize = 256 << 10;
 
 /// The number of bytes that a peer can send without a certificate. A join takes fewer.
 pub(crate) const STRANGER_BYTES_MAX: usize = 32 << 10;

@@ -11,7 +11,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::{Alpn, TlsError, provider, session};
 
-pub(crate) fn client_config() -> Result<Arc<ClientConfig>, TlsError> {
+pub fn client_config() -> Result<Arc<ClientConfig>, TlsError> {
     let builder =
         ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13])?;
     let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyServer));

@@ -19,7 +19,7 @@ use tower::Service;
 
 /// A service that first checks the caller's version text, which starts its user agent.
 #[derive(Clone, Debug)]
-pub(crate) struct LevelGuard<S> {
+pub struct LevelGuard<S> {
     service: S,
     metadata: Metadata,
 }

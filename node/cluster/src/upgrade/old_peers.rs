@@ -49,7 +49,7 @@ pub(crate) enum OldPeer {
 const PREVIOUS_RELEASE: &str = "0.3.0";
 
 /// Fails if a peer of an older release answers, and no data folder has a level that is served.
-pub(crate) async fn refuse(config: &Config) -> Result<(), OldPeer> {
+pub async fn refuse(config: &Config) -> Result<(), OldPeer> {
     let Some((peers, own)) = peers_of_old_folder(config) else { return Ok(()) };
     let others = peers.known().into_iter().filter(|node| *node != own);
     let mut answers: FuturesUnordered<_> = others.map(|node| ask(&peers, node)).collect();

@@ -9,7 +9,7 @@ use skep_ports::Warning;
 
 /// The output of `skep upgrade status --json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct UpgradeStatus {
+pub struct UpgradeStatus {
     /// The level at which the cluster runs.
     pub(crate) level: u32,
     /// The highest level that any member supports.
@@ -26,7 +26,7 @@ pub(crate) struct UpgradeStatus {
 
 /// The levels of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct MemberLevels {
+pub struct MemberLevels {
     pub(crate) id: u64,
     pub(crate) name: String,
     pub(crate) boot: u64,

@@ -20,7 +20,7 @@ use super::segment_set::SEGMENT_FOLDER;
 
 /// The reason why a folder is not adopted.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum AdoptError {
+pub enum AdoptError {
     #[error(transparent)]
     Open(#[from] OpenError),
     #[error(
@@ -53,7 +53,7 @@ pub(crate) enum AdoptError {
 ///
 /// The folder may be incomplete or outdated. Its index is therefore rebuilt when it is opened,
 /// which also requests a scrub.
-pub(crate) fn adopt(folder: &Path) -> Result<DeviceIdentity, AdoptError> {
+pub fn adopt(folder: &Path) -> Result<DeviceIdentity, AdoptError> {
     // Decide before locking, which may create a file.
     let found = SegmentOwners::of(folder).map_err(|source| OpenError::io(folder, source))?;
     let identity = identify(folder, &found)?;

@@ -22,7 +22,7 @@ const CURSOR_FILE: &str = "sweep-cursor";
 
 /// The sweep's work on one open device.
 #[derive(Debug, Default)]
-pub(crate) struct SweepCandidates {
+pub struct SweepCandidates {
     state: Mutex<CandidateState>,
     cursor_file: Option<PathBuf>,
 }
@@ -47,26 +47,26 @@ impl SweepCandidates {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn add(&self, id: InstanceId) {
+    pub fn add(&self, id: InstanceId) {
         self.state().blocks.insert(InstanceId { counter: id.counter & !BLOCK_MASK, ..id });
     }
 
     /// Removes the blocks, and returns them in order.
-    pub(crate) fn take(&self) -> Vec<RangeInclusive<InstanceId>> {
+    pub fn take(&self) -> Vec<RangeInclusive<InstanceId>> {
         let blocks = std::mem::take(&mut self.state().blocks);
         let ids = |id: InstanceId| id..=InstanceId { counter: id.counter | BLOCK_MASK, ..id };
         blocks.into_iter().map(ids).collect()
     }
 
-    pub(crate) fn request_full_pass(&self) {
+    pub fn request_full_pass(&self) {
         self.state().passed_at = None;
     }
 
-    pub(crate) fn needs_full_pass(&self, period: Duration) -> bool {
+    pub fn needs_full_pass(&self, period: Duration) -> bool {
         self.state().passed_at.is_none_or(|at| at.elapsed() >= period)
     }
 
-    pub(crate) fn finish_full_pass(&self) {
+    pub fn finish_full_pass(&self) {
         self.state().passed_at = Some(Instant::now());
     }
 
@@ -74,12 +74,12 @@ impl SweepCandidates {
         self.state().unknown_bytes
     }
 
-    pub(crate) fn set_unknown_bytes(&self, bytes: u64) {
+    pub fn set_unknown_bytes(&self, bytes: u64) {
         self.state().unknown_bytes = bytes;
     }
 
     /// Returns the id at which a full pass begins. The pass wraps around, so any id is correct.
-    pub(crate) async fn cursor(&self) -> Option<InstanceId> {
+    pub async fn cursor(&self) -> Option<InstanceId> {
         let path = self.cursor_file.clone()?;
         let read = move || durable_file::read(&path, InstanceId::LENGTH_BYTES as u64);
         let bytes = tokio::task::spawn_blocking(read).await.ok()?.ok()??;
@@ -87,7 +87,7 @@ impl SweepCandidates {
     }
 
     /// Stores the position of a full pass, so that frequent restarts starve no part of the device.
-    pub(crate) async fn store_cursor(&self, id: InstanceId) {
+    pub async fn store_cursor(&self, id: InstanceId) {
         let Some(path) = self.cursor_file.clone() else { return };
         let write = move || std::fs::write(path, id.to_bytes());
         let _best_effort = tokio::task::spawn_blocking(write).await;

@@ -15,7 +15,7 @@ const LIVE_PER_LASTING_DEAD_BYTE: u64 = 16;
 
 /// The figures of one device, named as in its report.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Fullness {
+pub struct Fullness {
     live_bytes: u64,
     free_bytes: u64,
     room_bytes: u64,
@@ -25,7 +25,7 @@ pub(crate) struct Fullness {
 
 impl Fullness {
     /// Reads a report. Returns `None` if it has no figures.
-    pub(crate) fn reported(usage: &wire::DeviceUsage) -> Option<Self> {
+    pub fn reported(usage: &wire::DeviceUsage) -> Option<Self> {
         (usage.total_bytes > 0).then(|| Self {
             live_bytes: usage.live_bytes,
             free_bytes: usage.free_bytes,
@@ -47,7 +47,7 @@ impl Fullness {
     }
 
     /// Returns the bytes that can be written now within a limit.
-    pub(crate) fn room(self, limit: FillLimit) -> u64 {
+    pub fn room(self, limit: FillLimit) -> u64 {
         match limit {
             FillLimit::FourFifths => {
                 self.leaving(5, self.free_bytes).min(self.room(FillLimit::NearlyFull))
@@ -64,12 +64,12 @@ impl Fullness {
     }
 
     /// Returns the bytes that the device holds once it has reached a limit.
-    pub(crate) fn capacity(self, limit: FillLimit) -> u64 {
+    pub fn capacity(self, limit: FillLimit) -> u64 {
         self.live_bytes.saturating_add(self.room(limit))
     }
 
     /// Returns the bytes that can be written before uploads skip the device.
-    pub(crate) fn upload_room(self) -> u64 {
+    pub fn upload_room(self) -> u64 {
         self.room_bytes.saturating_sub(PAYLOAD_BYTES_MAX.into())
     }
 

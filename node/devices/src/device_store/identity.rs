@@ -27,7 +27,7 @@ pub const IDENTITY_FILE: &str = "skep-device.json";
 /// The name of the empty file that says that the device's node is not the only one.
 pub const GROWTH_MARK_FILE: &str = "skep-has-peers";
 /// The name of the folder in which the node keeps records about its metadata.
-pub(crate) const RECORDS_FOLDER: &str = "skep-metadata";
+pub const RECORDS_FOLDER: &str = "skep-metadata";
 
 /// The format of an encrypted device. Older releases refuse it as one of level 3.
 const FORMAT_ENCRYPTED: u32 = 103;
@@ -123,7 +123,7 @@ pub(super) fn lock(folder: &Path) -> Result<File, OpenError> {
 }
 
 /// Returns whether the folder is empty, ignoring leftovers of an interrupted initialization.
-pub(crate) fn is_vacant(folder: &Path) -> io::Result<bool> {
+pub fn is_vacant(folder: &Path) -> io::Result<bool> {
     // A new file system has `lost+found`.
     let ours = [
         "lost+found",
@@ -148,7 +148,7 @@ pub(crate) fn is_vacant(folder: &Path) -> io::Result<bool> {
 }
 
 /// Returns true for the copy of its master key that a single container keeps on its disk.
-pub(crate) fn is_key_copy(path: &Path) -> bool {
+pub fn is_key_copy(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"master.key."))
 }
 
@@ -218,7 +218,7 @@ pub(super) fn fingerprint(folder: &Path) -> Result<Option<KeyFingerprint>, OpenE
 }
 
 /// Fails if the folder's identity file is intact and `key` does not fit it. Writes nothing.
-pub(crate) fn check_key(folder: &Path, key: Option<&DiskKey>) -> Result<(), OpenError> {
+pub fn check_key(folder: &Path, key: Option<&DiskKey>) -> Result<(), OpenError> {
     fingerprint(folder).map_or(Ok(()), |found| compare_keys(folder, found, key))
 }
 
@@ -259,7 +259,7 @@ pub(super) fn check(folder: &Path, expected: DeviceIdentity) -> Result<(), OpenE
 }
 
 /// Returns a folder's identity if it is readable and the folder is not a copy.
-pub(crate) fn original_identity(folder: &Path) -> Option<DeviceIdentity> {
+pub fn original_identity(folder: &Path) -> Option<DeviceIdentity> {
     identity_of(folder).ok()?.filter(|identity| check(folder, *identity).is_ok())
 }
 

@@ -71,7 +71,7 @@ pub const SEGMENT_BYTES_SMALLEST: u64 = 8 * 1024 * 1024;
 pub const INDEX_FILES_MAX: u16 = 128;
 
 /// The space that a device leaves free by default, in bytes.
-pub(crate) const RESERVE_BYTES: u64 = 16 << 30;
+pub const RESERVE_BYTES: u64 = 16 << 30;
 
 /// The same in thousandths of its file system, which applies if that is less.
-pub(crate) const RESERVE_THOUSANDTHS: u64 = 50;
+pub const RESERVE_THOUSANDTHS: u64 = 50;

@@ -9,7 +9,7 @@ const HUNG_AFTER: Duration = Duration::from_secs(60);
 
 /// The handle through which an opening is watched and cancelled.
 #[derive(Debug)]
-pub(crate) struct OpenProgress(Mutex<ReplayState>);
+pub struct OpenProgress(Mutex<ReplayState>);
 
 #[derive(Debug)]
 struct ReplayState {
@@ -37,7 +37,7 @@ impl OpenProgress {
     }
 
     /// Returns the share of the segments that are indexed, or `None` if the opening hangs.
-    pub(crate) fn percent(&self, now: Instant) -> Option<u64> {
+    pub fn percent(&self, now: Instant) -> Option<u64> {
         let state = self.state();
         let percent = 100 * state.segments_done / state.segments.max(1);
         (now - state.advanced_at < HUNG_AFTER).then_some(percent)

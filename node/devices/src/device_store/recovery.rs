@@ -44,7 +44,7 @@ pub(super) struct RecoveredDevice {
 }
 
 /// Returns true if a device has to be opened again, so that its index is rebuilt.
-pub(crate) fn needs_rebuild(folder: &Path) -> bool {
+pub fn needs_rebuild(folder: &Path) -> bool {
     folder.join(REBUILD_MARK).exists()
 }
 

@@ -64,7 +64,7 @@ impl DeviceStore {
     }
 
     /// Returns true while the disk completes neither a probe nor the store's own syncs.
-    pub(crate) fn is_hung(&self) -> bool {
+    pub fn is_hung(&self) -> bool {
         self.shared.stall.progress().is_hung(Instant::now())
     }
 }

@@ -21,7 +21,7 @@ use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage, FillLimit};
 use crate::cluster_map::ClusterMap;
 
 /// The reason of a chunk that waits for room. The status recognises it.
-pub(crate) const LACKS_ROOM: &str = "the devices have too little room";
+pub const LACKS_ROOM: &str = "the devices have too little room";
 
 /// The room for the shards of one chunk. A device without a report counts as large enough.
 pub(crate) struct RepairRoom {

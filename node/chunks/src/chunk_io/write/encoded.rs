@@ -17,7 +17,7 @@ const INLINE_PASS_BYTES_MAX: usize = 1 << 20;
 
 /// The header fields shared by all shards of an instance.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct InstanceHeader {
+pub struct InstanceHeader {
     pub(crate) datasource: DatasourceId,
     pub(crate) chunk: ChunkId,
     pub(crate) instance: InstanceId,
@@ -28,7 +28,7 @@ pub(crate) struct InstanceHeader {
 
 /// The shards of one instance.
 #[derive(Clone, Debug)]
-pub(crate) struct Encoded {
+pub struct Encoded {
     pub(crate) writing: InstanceHeader,
     plaintext_length: u32,
     shards: Vec<(Bytes, Vec<u32>)>,

@@ -21,7 +21,7 @@ const SAMPLE_BYTES: usize = 4_099;
 pub(crate) struct WrongMd5;
 
 /// Compares the hashes of a full vector of streams with those of `md-5`.
-pub(crate) fn run() -> Result<(), WrongMd5> {
+pub fn run() -> Result<(), WrongMd5> {
     compare(|states, inputs| Md5Many::new().update_many(states, inputs))
 }
 

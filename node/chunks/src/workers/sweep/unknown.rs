@@ -14,7 +14,7 @@ use skep_placement::ids::DatasourceId;
 use crate::chunk_rpc::server::LocalDevices;
 
 /// The command that frees unknown shards.
-pub(crate) const PURGE_UNKNOWN: &str = "skep purge --unknown-shards --yes";
+pub const PURGE_UNKNOWN: &str = "skep purge --unknown-shards --yes";
 
 /// The ids of datasources in one state of the system group. A stale state only loses fewer.
 #[derive(Clone, Debug, Default)]
@@ -44,7 +44,7 @@ impl DatasourceIds {
 }
 
 /// Returns the status's advice, if the last sweep has left unknown shards on these devices.
-pub(crate) fn advice(local: &LocalDevices) -> Option<String> {
+pub fn advice(local: &LocalDevices) -> Option<String> {
     let bytes: u64 = local.iter().map(|(_, store)| store.sweep_candidates().unknown_bytes()).sum();
     (bytes > 0).then(|| {
         format!(
