@@ -3,15 +3,18 @@
 //! Cargo reports started crates on stderr, and finished units as JSON on stdout. The total is
 //! estimated from the dependency graph: one unit per crate, plus two per build script.
 
+mod progress;
+
 use crate::duration_text;
 use crate::fault::Fault;
 use crate::profile::Profile;
 use crate::{heartbeat, jobs, output, rocksdb, target};
 use indicatif::{ProgressBar, ProgressStyle};
+use progress::{BuildProgress, UNIT};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Mutex;
 use std::thread;
@@ -24,21 +27,26 @@ pub(crate) fn skep() -> Result<PathBuf, Fault> {
 
 /// Like [`skep`], with this Cargo profile.
 pub(crate) fn skep_in(profile: Profile) -> Result<PathBuf, Fault> {
+    skep_with(profile, &[])
+}
+
+/// Like [`skep_in`], with settings that override the profile, in the form of cargo's `--config`.
+pub(crate) fn skep_with(profile: Profile, settings: &[&str]) -> Result<PathBuf, Fault> {
     let target = target::target_dir()?;
     rocksdb::ensure(profile)?;
     report_memory(profile);
     let start = Instant::now();
-    let bar = ProgressBar::new(estimated_units().unwrap_or(400));
+    let bar = ProgressBar::new(100);
     heartbeat::follow(&bar);
-    bar.set_style(style("{spinner} building skep [{bar:30}] {pos}/{len} {elapsed} {wide_msg}"));
+    bar.set_style(style("{spinner} building skep [{bar:30}] {pos} % {elapsed} {wide_msg}"));
     bar.enable_steady_tick(Duration::from_millis(200));
-    let mut outcome = compile(profile, &bar);
+    let mut outcome = compile(profile, settings, &bar);
     let incremental = target.join(profile.folder()).join("incremental");
     if outcome.as_ref().is_err_and(|fault| is_compiler_crash(&fault.to_string()))
         && std::fs::remove_dir_all(&incremental).is_ok()
     {
         bar.suspend(|| output::warning("the compiler crashed; trying without its saved state"));
-        outcome = compile(profile, &bar);
+        outcome = compile(profile, settings, &bar);
     }
     bar.finish_and_clear();
     outcome?;
@@ -83,9 +91,12 @@ pub(crate) fn style(template: &str) -> ProgressStyle {
         .progress_chars("=> ")
 }
 
-fn compile(profile: Profile, bar: &ProgressBar) -> Result<(), Fault> {
+fn compile(profile: Profile, settings: &[&str], bar: &ProgressBar) -> Result<(), Fault> {
+    let progress = Mutex::new(estimated_work(profile).unwrap_or_default());
+    let start = Instant::now();
     let mut command = target::cargo_for(profile)?;
     command.args(["build", "--profile", profile.name()]).args(profile.binary_selection());
+    command.args(settings.iter().flat_map(|setting| ["--config", setting]));
     command.arg("--message-format=json-render-diagnostics");
     let mut child = command
         .stdin(Stdio::null())
@@ -98,7 +109,13 @@ fn compile(profile: Profile, bar: &ProgressBar) -> Result<(), Fault> {
     let compiling = Mutex::new(Compiling::default());
     let diagnostics = thread::scope(|scope| {
         let words = scope.spawn(|| follow_stderr(stderr, bar, &compiling));
-        follow_units(stdout, bar, &compiling);
+        scope.spawn(|| follow_units(stdout, bar, &compiling, &progress, start));
+        while !words.is_finished() {
+            let percent =
+                progress.lock().expect("the lock is not poisoned").percent(start.elapsed());
+            bar.set_position(percent.max(bar.position()));
+            thread::sleep(Duration::from_millis(100));
+        }
         words.join().expect("reading cargo's stderr does not panic")
     });
     let status =
@@ -150,6 +167,8 @@ struct CargoMessage {
     package_id: String,
     #[serde(default)]
     target: Option<MessageTarget>,
+    /// True if the unit was up to date. The run of a build script does not say so.
+    fresh: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -158,7 +177,13 @@ struct MessageTarget {
     kind: Vec<String>,
 }
 
-fn follow_units(stdout: impl Read, bar: &ProgressBar, compiling: &Mutex<Compiling>) {
+fn follow_units(
+    stdout: impl Read,
+    bar: &ProgressBar,
+    compiling: &Mutex<Compiling>,
+    progress: &Mutex<BuildProgress>,
+    start: Instant,
+) {
     for line in BufReader::new(stdout).lines().map_while(Result::ok) {
         let Ok(message) = serde_json::from_str::<CargoMessage>(&line) else {
             continue;
@@ -166,13 +191,16 @@ fn follow_units(stdout: impl Read, bar: &ProgressBar, compiling: &Mutex<Compilin
         if !matches!(message.reason.as_str(), "compiler-artifact" | "build-script-executed") {
             continue;
         }
-        bar.inc(1);
-        if bar.length().is_some_and(|length| bar.position() > length) {
-            bar.inc_length(1);
-        }
         let is_crate_itself = message
             .target
             .is_some_and(|target| !target.kind.iter().any(|kind| kind == "custom-build"));
+        let package = is_crate_itself.then_some(message.package_id.as_str());
+        let was_fresh = message.fresh.unwrap_or(true);
+        progress.lock().expect("the lock is not poisoned").finish(
+            package,
+            was_fresh,
+            start.elapsed(),
+        );
         if is_crate_itself {
             let mut compiling = compiling.lock().expect("the lock is not poisoned");
             let name = package_name(&message.package_id);
@@ -202,6 +230,10 @@ struct CargoMetadata {
 struct MetadataPackage {
     id: String,
     name: String,
+    /// The registry, which our own crates do not have.
+    source: Option<String>,
+    #[serde(default)]
+    manifest_path: PathBuf,
     targets: Vec<MessageTarget>,
 }
 
@@ -227,7 +259,7 @@ struct DependencyKind {
     kind: Option<String>,
 }
 
-fn estimated_units() -> Option<u64> {
+fn estimated_work(profile: Profile) -> Option<BuildProgress> {
     let host = host_triple()?;
     let output = target::cargo()
         .ok()?
@@ -235,7 +267,7 @@ fn estimated_units() -> Option<u64> {
         .stderr(Stdio::null())
         .output()
         .ok()?;
-    units_of(&serde_json::from_slice(&output.stdout).ok()?)
+    work_of(&serde_json::from_slice(&output.stdout).ok()?, profile)
 }
 
 /// Returns the host's target triple.
@@ -245,7 +277,7 @@ pub(crate) fn host_triple() -> Option<String> {
     text.lines().find_map(|line| line.strip_prefix("host: ")).map(str::to_owned)
 }
 
-fn units_of(metadata: &CargoMetadata) -> Option<u64> {
+fn work_of(metadata: &CargoMetadata, profile: Profile) -> Option<BuildProgress> {
     let nodes: BTreeMap<&str, &ResolveNode> =
         metadata.resolve.nodes.iter().map(|node| (node.id.as_str(), node)).collect();
     let root = metadata.packages.iter().find(|package| package.name == "skep")?;
@@ -261,21 +293,23 @@ fn units_of(metadata: &CargoMetadata) -> Option<u64> {
             );
         }
     }
-    let units = |package: &MetadataPackage| {
-        let scripted = package
-            .targets
-            .iter()
-            .any(|target| target.kind.iter().any(|kind| kind == "custom-build"));
-        if scripted { 3 } else { 1 }
-    };
-    Some(
-        metadata
-            .packages
-            .iter()
-            .filter(|package| reached.contains(package.id.as_str()))
-            .map(units)
-            .sum(),
-    )
+    let mut work = BuildProgress::default();
+    for package in metadata.packages.iter().filter(|it| reached.contains(it.id.as_str())) {
+        let mut kinds = package.targets.iter().flat_map(|target| &target.kind);
+        work.units_left += if kinds.any(|kind| kind == "custom-build") { 3 * UNIT } else { UNIT };
+        if package.source.is_none() {
+            let bytes = bytes_below(&package.manifest_path.with_file_name("src"));
+            work.own.insert(package.id.clone(), UNIT * bytes / profile.source_bytes_per_unit());
+        }
+    }
+    Some(work)
+}
+
+fn bytes_below(path: &Path) -> u64 {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| bytes_below(&entry.path())).sum(),
+        Err(_no_folder) => path.metadata().map_or(0, |file| file.len()),
+    }
 }
 
 #[cfg(test)]
@@ -296,11 +330,15 @@ mod tests {
     }
 
     #[test]
-    fn units_leave_out_dev_dependencies() {
+    fn work_counts_our_source_and_leaves_out_dev_dependencies() {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(folder.path().join("src/a")).unwrap();
+        std::fs::write(folder.path().join("src/a/b.rs"), " ".repeat(60_000)).unwrap();
+        let manifest = folder.path().join("Cargo.toml");
         let metadata = serde_json::json!({
             "packages": [
-                {"id": "s", "name": "skep", "targets": [{"kind": ["bin"]}]},
-                {"id": "a", "name": "a", "targets": [
+                {"id": "s", "name": "skep", "manifest_path": manifest, "targets": []},
+                {"id": "a", "name": "a", "source": "registry", "targets": [
                     {"kind": ["lib"]},
                     {"kind": ["custom-build"]},
                 ]},
@@ -316,20 +354,23 @@ mod tests {
             ]},
         });
         let metadata: CargoMetadata = serde_json::from_value(metadata).expect("the shape is right");
-        assert_eq!(units_of(&metadata), Some(4));
+        let work = work_of(&metadata, Profile::Dev).unwrap();
+        assert_eq!(work.units_left, 4 * UNIT);
+        assert_eq!(work.own, BTreeMap::from([("s".to_owned(), 2 * UNIT)]));
     }
 
     #[test]
-    fn finished_units_advance_the_progress_bar() {
+    fn finished_units_advance_the_progress() {
         let bar = ProgressBar::hidden();
-        bar.set_length(1);
+        let progress = Mutex::new(BuildProgress::default());
+        progress.lock().unwrap().units_left = 3 * UNIT;
         let compiling = Mutex::new(Compiling(vec!["a".into()]));
         let lines = "{\"reason\":\"compiler-artifact\",\"package_id\":\"x#a@1.0.0\",\
-            \"target\":{\"kind\":[\"lib\"]}}\nnot json\n\
+            \"fresh\":false,\"target\":{\"kind\":[\"lib\"]}}\nnot json\n\
             {\"reason\":\"build-script-executed\",\"package_id\":\"x#b@1.0.0\"}\n\
             {\"reason\":\"build-finished\",\"success\":true}\n";
-        follow_units(lines.as_bytes(), &bar, &compiling);
-        assert_eq!((bar.position(), bar.length()), (2, Some(2)));
+        follow_units(lines.as_bytes(), &bar, &compiling, &progress, Instant::now());
+        assert_eq!(progress.into_inner().unwrap().percent(Duration::ZERO), 50);
         assert!(compiling.into_inner().expect("nobody panicked").0.is_empty());
     }
 }

@@ -32,6 +32,16 @@ use std::process::ExitCode;
 /// The number of nodes in the demo.
 pub(crate) const NODES: u16 = 3;
 
+/// Leaves out of the profile `dev` what only the tests and later edits need. No library depends on
+/// these crates, so the tests can reuse all libraries.
+const LESS_WORK: &[&str] = &[
+    "profile.dev.package.skep-metadata.opt-level=0",
+    "profile.dev.package.skep-metadata.incremental=false",
+    "profile.dev.package.skep-raft.incremental=false",
+    "profile.dev.package.skep-api.incremental=false",
+    "profile.dev.package.skep.incremental=false",
+];
+
 /// Runs the command.
 pub(crate) fn run(options: &DemoOptions) -> Result<ExitCode, Fault> {
     let path = match &options.dir {
@@ -84,7 +94,10 @@ fn start(
         interrupt.check()?;
         output::warning(&format!("continuing without building the web page: {fault}"));
     }
-    let skep = build::skep_in(profile(options))
+    // Once the tests have built their programs, sharing their build is less work.
+    let has_tests = target::target_dir()?.join("debug/skep-chaos").is_file();
+    let settings = if options.release || has_tests { &[] } else { LESS_WORK };
+    let skep = build::skep_with(profile(options), settings)
         .map_err(|fault| if interrupt.requested() { Fault::new("interrupted") } else { fault })?;
     interrupt.check()?;
 

@@ -45,6 +45,14 @@ impl Profile {
         }
     }
 
+    /// Returns roughly how much of our source compiles in the time of an average library.
+    pub(crate) fn source_bytes_per_unit(self) -> u64 {
+        match self {
+            Self::Release | Self::Tune => 13_000,
+            Self::Dev => 30_000,
+        }
+    }
+
     pub(crate) fn peaks(self) -> Peaks {
         match self {
             Self::Release | Self::Tune => Peaks::OPTIMISED,
