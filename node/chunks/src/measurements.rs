@@ -37,7 +37,7 @@ struct DeviceSize {
 
 impl DeviceSizes {
     /// Reads the reports. Devices on one file system each get a part of its free space.
-    pub(crate) fn new(view: &ClusterView, reports: &BTreeMap<DeviceId, DeviceUsage>) -> Self {
+    pub fn new(view: &ClusterView, reports: &BTreeMap<DeviceId, DeviceUsage>) -> Self {
         let reported = |device: &Device| Some((device.node, reports.get(&device.id)?));
         let mut sharers = BTreeMap::<_, u64>::new();
         let serving = view.devices().filter(|device| device.state.keeps_places());
@@ -63,19 +63,19 @@ impl DeviceSizes {
     }
 
     /// Returns the bytes that uploads can still write to a device, if it works and has reported.
-    pub(crate) fn upload_bytes(&self, device: DeviceId) -> Option<u64> {
+    pub fn upload_bytes(&self, device: DeviceId) -> Option<u64> {
         self.sizes.get(&device)?.upload_bytes
     }
 
     /// Returns the bytes of files that would fit if the devices held no shards.
-    pub(crate) fn capacity_bytes(&self, view: &ClusterView, scheme: Scheme) -> u64 {
+    pub fn capacity_bytes(&self, view: &ClusterView, scheme: Scheme) -> u64 {
         let capacity =
             |it: &Device| self.sizes.get(&it.id).map_or(0, |size| size.disk.capacity_bytes);
         room(view, scheme, capacity).file_bytes
     }
 
     /// Returns the room for uploads, or `None` if too few devices have reported to take one.
-    pub(crate) fn room(&self, view: &ClusterView, scheme: Scheme) -> Option<Room> {
+    pub fn room(&self, view: &ClusterView, scheme: Scheme) -> Option<Room> {
         let upload_bytes = |device: &Device| self.upload_bytes(device.id);
         let if_all_were_empty = |device: &Device| upload_bytes(device).map_or(0, |_| u64::MAX);
         (room(view, scheme, if_all_were_empty).file_bytes > 0)
@@ -86,13 +86,13 @@ impl DeviceSizes {
 /// The sizes of the devices, and the counters of the datasources that have answered.
 #[derive(Clone, Debug, Default)]
 pub struct Measurements {
-    pub(crate) devices: DeviceSizes,
-    pub(crate) totals: BTreeMap<DatasourceId, GroupTotals>,
+    pub devices: DeviceSizes,
+    pub totals: BTreeMap<DatasourceId, GroupTotals>,
 }
 
 impl Measurements {
     /// Asks every datasource for its counters.
-    pub(crate) async fn gather(
+    pub async fn gather(
         metadata: &Metadata,
         map: &ClusterMap,
         devices: DeviceSizes,
@@ -107,13 +107,13 @@ impl Measurements {
     }
 
     /// Returns the measurements as they would be if no datasource held anything.
-    pub(crate) fn without_contents(map: &ClusterMap, devices: DeviceSizes) -> Self {
+    pub fn without_contents(map: &ClusterMap, devices: DeviceSizes) -> Self {
         let totals = map.datasources.keys().map(|id| (*id, GroupTotals::default())).collect();
         Self { devices, totals }
     }
 
     /// Returns the usage of a pool. Its contents are unknown until everything has reported.
-    pub(crate) fn of_pool(&self, map: &ClusterMap, pool: PoolId) -> Usage {
+    pub fn of_pool(&self, map: &ClusterMap, pool: PoolId) -> Usage {
         Usage {
             contents: self.contents(map, pool).filter(|_| !self.devices.awaits_report),
             disks: self.devices.sizes.iter().map(|(id, size)| (*id, size.disk)).collect(),

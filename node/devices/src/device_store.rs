@@ -127,7 +127,7 @@ impl DeviceStore {
     }
 
     /// Like [`Self::open`], but another thread can watch and cancel the opening.
-    pub(crate) fn open_watched(
+    pub fn open_watched(
         mut options: DeviceOptions,
         key: Option<DiskKey>,
         progress: &OpenProgress,

@@ -64,12 +64,12 @@ impl LocalDevices {
     }
 
     /// Reports the progress of a failed device's opening, until it is inserted or taken.
-    pub(crate) fn watch_opening(&self, device: DeviceId, progress: Arc<OpenProgress>) {
+    pub fn watch_opening(&self, device: DeviceId, progress: Arc<OpenProgress>) {
         self.table_mut().opening.insert(device, progress);
     }
 
     /// Starts serving a device.
-    pub(crate) fn insert(&self, store: Arc<DeviceStore>) {
+    pub fn insert(&self, store: Arc<DeviceStore>) {
         let mut table = self.table_mut();
         table.failed.remove(&store.device());
         table.opening.remove(&store.device());
@@ -78,7 +78,7 @@ impl LocalDevices {
 
     /// Stops serving a device and returns its store. If a reason is given, the device is reported
     /// as failed.
-    pub(crate) fn take(
+    pub fn take(
         &self,
         device: DeviceId,
         failure: Option<String>,

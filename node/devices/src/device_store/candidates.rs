@@ -39,7 +39,7 @@ struct CandidateState {
 
 impl SweepCandidates {
     /// Keeps the cursor in a folder. That is never created, because the disk may be unmounted.
-    pub(crate) fn with_cursor_in(folder: &Path) -> Self {
+    pub fn with_cursor_in(folder: &Path) -> Self {
         Self { state: Mutex::default(), cursor_file: Some(folder.join(CURSOR_FILE)) }
     }
 
@@ -70,7 +70,7 @@ impl SweepCandidates {
         self.state().passed_at = Some(Instant::now());
     }
 
-    pub(crate) fn unknown_bytes(&self) -> u64 {
+    pub fn unknown_bytes(&self) -> u64 {
         self.state().unknown_bytes
     }
 

@@ -44,7 +44,7 @@ impl OpenProgress {
     }
 
     /// Makes the opening fail at its next record. That leaves the device as a crash would.
-    pub(crate) fn cancel(&self) {
+    pub fn cancel(&self) {
         self.state().is_cancelled = true;
     }
 

@@ -50,7 +50,7 @@ impl StallWatch {
 
 impl DeviceStore {
     /// Starts a sync in the background, unless the store has synced since the last call.
-    pub(crate) fn probe_disk(&self) {
+    pub fn probe_disk(&self) {
         let syncs = self.shared.counts.fsyncs.load(Ordering::Relaxed);
         if self.shared.stall.progress().check(syncs, Instant::now()) {
             let stall = Arc::clone(&self.shared.stall);

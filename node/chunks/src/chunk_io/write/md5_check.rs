@@ -18,7 +18,7 @@ const SAMPLE_BYTES: usize = 4_099;
     "MD5 gives wrong results on this processor, so files would get wrong checksums; run the node \
      on another processor, and report this one's model as a bug"
 )]
-pub(crate) struct WrongMd5;
+pub struct WrongMd5;
 
 /// Compares the hashes of a full vector of streams with those of `md-5`.
 pub fn run() -> Result<(), WrongMd5> {
