@@ -80,8 +80,8 @@ umask 077
 
 # The token is kept, because an interrupted join can only be continued with the same token.
 token_file=$SKEP_NODE_DATA_DIR.join-token
-# A node looks like a member before its restore has ended, so this file marks that time.
-restore_mark=$SKEP_NODE_DATA_DIR.restoring
+# Each restore leaves this file, from its first step on.
+restore_mark=$SKEP_NODE_DATA_DIR/prepared-for-restore
 first_password=$(dirname "$SKEP_NODE_MASTER_KEY_FILE")/first-password
 peers=${SKEP_PEERS:-${SKEP_JOIN_SEEDS:-}}
 
@@ -97,7 +97,8 @@ say_once() {
 }
 
 is_member() {
-    [ ! -e "$restore_mark" ] || return 1
+    # A node looks like a member before its restore has ended.
+    [ ! -e "$SKEP_NODE_DATA_DIR/restore-unfinished" ] || return 1
     grep -Eqs '"membership": "(joined|member)"' "$SKEP_NODE_DATA_DIR/skep-node.json"
 }
 
@@ -174,7 +175,7 @@ is_alone() {
 call_roll() {
     set -- --peer "$peers" --seed "$SKEP_JOIN_SEEDS"
     ! is_founder || set -- "$@" --founder
-    [ ! -e "$restore_mark" ] || set -- "$@" --restoring
+    ! is_founder || [ ! -e "$restore_mark" ] || set -- "$@" --restoring
     verdict=$(skep roll-call "$@" 2>&1) || sleep 1
 }
 
@@ -209,6 +210,9 @@ create_cluster() {
         # The node refuses a device without its data folder, and says how to save the files.
         [ ! -e "$path/skep-device.json" ] || exec skep node
     done
+    ! is_key_fleeting ||
+        fail "no cluster was created, because $SKEP_NODE_MASTER_KEY_FILE is in memory, so a" \
+            "restart would lose the new key. Mount a disk there${SKEP_ENCRYPT:+ that holds no data}"
     [ -z "${is_single:-}" ] || require_empty_volumes
     if [ -n "${is_single:-}" ] && [ -z "${SKEP_ADMIN_PASSWORD_FILE:-}" ]; then
         SKEP_ADMIN_PASSWORD_FILE=$first_password
@@ -229,19 +233,27 @@ create_cluster() {
 }
 
 restore_cluster() {
-    touch "$restore_mark"
-    sync "$(dirname "$restore_mark")"
-    skep restore-cluster --from "$SKEP_RESTORE_FROM" --sheet "$SKEP_SHEET_FILE" --yes --json \
-        ${SKEP_ENCRYPT:+--encrypt} ${SKEP_RESTORE_FLAGS:-} >&2
     case ${SKEP_RESTORE_FLAGS:-} in
     *--new-key*)
         mark_key_unexported
         sheet=" --sheet $SKEP_SHEET_FILE"
         ;;
-    *) rm -f "$SKEP_NODE_DATA_DIR/key-not-exported" ;;
     esac
+    skep restore-cluster --from "$SKEP_RESTORE_FROM" --sheet "$SKEP_SHEET_FILE" --yes --json \
+        ${SKEP_ENCRYPT:+--encrypt} ${SKEP_RESTORE_FLAGS:-} >&2
+    [ -n "${sheet:-}" ] || rm -f "$SKEP_NODE_DATA_DIR/key-not-exported"
     echo "once all nodes have joined, run: skep backup fill $SKEP_RESTORE_FROM${sheet:-}" >&2
     echo "unless this is a drill, also: skep worker resume mail (and webhooks, backup)" >&2
+}
+
+# The settings of a restore may stay on for its own nodes, but the first node of a cluster that was
+# never restored is not one of those.
+refuse_ignored_restore() {
+    [ -n "${SKEP_RESTORE_FROM:-}" ] && is_member || return 0
+    [ -e "$restore_mark" ] || ! grep -q '"node": 1,' "$SKEP_NODE_DATA_DIR/skep-node.json" ||
+        fail "nothing was restored, because these volumes hold a cluster. To start it, unset" \
+            "SKEP_RESTORE_FROM. A restore needs empty volumes (with Compose: compose.drill.yaml)"
+    echo "SKEP_RESTORE_FROM is ignored, because these volumes already hold a node" >&2
 }
 
 found_cluster() {
@@ -302,8 +314,26 @@ has_key_volume() {
     done
 }
 
-# A node without peers or a key volume would lose its only key with its state. So it keeps a copy
-# beside each device, on the disk that has its files in plain text anyway.
+is_in_memory() {
+    stat --file-system --format %T "$(existing "$1")" | grep -Eqx 'tmpfs|ramfs'
+}
+
+# Succeeds if a restart would erase the key, but not the files. A read-only secret comes back.
+is_key_fleeting() {
+    is_in_memory "$SKEP_NODE_MASTER_KEY_FILE" || return 1
+    [ -w "$(existing "$SKEP_NODE_MASTER_KEY_FILE")" ] || return 1
+    for path in "$SKEP_NODE_DATA_DIR" $devices; do
+        is_in_memory "$path" || return 0
+    done
+    return 1
+}
+
+has_lasting_key_volume() {
+    has_key_volume && ! is_key_fleeting
+}
+
+# A node without peers would lose its only key with one volume. So it keeps a copy beside each
+# device, whose files are plain anyway, until the key has both a lasting volume and a printed sheet.
 copy_key() {
     cluster=$(cluster_of "$SKEP_NODE_DATA_DIR/skep-node.json")
     for path in $devices; do
@@ -311,7 +341,8 @@ copy_key() {
         [ "$(volume_of "$place")" = "$(volume_of "$path")" ] || place=$path
         copy=$place/master.key.$cluster
         owner=$(cluster_of "$path/skep-device.json")
-        if has_key_volume || is_encrypted; then
+        if is_encrypted ||
+            { has_lasting_key_volume && [ ! -e "$SKEP_NODE_DATA_DIR/key-not-exported" ]; }; then
             ! cmp -s "$copy" "$SKEP_NODE_MASTER_KEY_FILE" || rm "$copy" || true
         elif is_alone && [ -d "$place" ] && [ "${owner:-$cluster}" = "$cluster" ]; then
             chmod 600 "$copy" 2>/dev/null || true
@@ -327,7 +358,7 @@ copy_key() {
 move_first_password() {
     former=$(dirname "$SKEP_NODE_DATA_DIR")/first-password
     [ -e "$former" ] && [ "$former" != "${SKEP_ADMIN_PASSWORD_FILE:-}" ] || return 0
-    has_key_volume && cp "$former" "$first_password" && sync "$first_password" || return 0
+    has_lasting_key_volume && cp "$former" "$first_password" && sync "$first_password" || return 0
     shred --remove "$former" || true
     echo "the first password of the user admin has moved to $first_password" >&2
 }
@@ -338,7 +369,7 @@ move_key() {
     if [ -e "$former" ] && ! [ "$former" -ef "$SKEP_NODE_MASTER_KEY_FILE" ]; then
         # The import is durable, can be repeated, and fails if another key is there.
         skep key import --sheet "$former" >&2
-        [ "$SKEP_MOVE_KEY" = copy ] || rm "$former"
+        [ "$SKEP_MOVE_KEY" = copy ] || is_key_fleeting || rm "$former"
     fi
 }
 
@@ -358,6 +389,7 @@ for pair in ${SKEP_ZONES:-}; do
     [ "${pair%%=*}" != "${SKEP_MACHINE:-}" ] || export SKEP_NODE_ZONE="${pair#*=}"
 done
 skep config check >/dev/null
+refuse_ignored_restore
 case ${SKEP_ENCRYPT:-} in 0 | false) SKEP_ENCRYPT= ;; esac
 # The backup of an encrypted cluster is always restored encrypted.
 [ -z "${SKEP_ENCRYPT:-}${SKEP_RESTORE_FROM:-}" ] || has_key_volume ||
@@ -411,10 +443,6 @@ done
 flock --wait 5 "$SKEP_NODE_DATA_DIR/skep-node.lock" true || true
 await_key
 rm -f "$token_file"
-if [ -e "$restore_mark" ]; then
-    rm "$restore_mark"
-    sync "$(dirname "$restore_mark")"
-fi
 if [ -n "${SKEP_ENCRYPT:-}" ] && ! is_encrypted; then
     fail "SKEP_ENCRYPT is set, but this cluster is not encrypted; only a restore can encrypt it"
 fi

@@ -169,7 +169,8 @@ sign_in() {
 }
 
 start_behind_caddy() {
-    mount --mkdir -t tmpfs none keys
+    mkfs.ext4 -q -F keys.disk 8M
+    mount --mkdir -o loop keys.disk keys
     install -d -o 10001 -m 700 keys/n1 keys/n2 keys/n3 keys/join
     up
     healthy skep-n1-1 skep-n2-1 skep-n3-1

@@ -29,6 +29,7 @@ become 1 >plain.log 2>&1 &
 await file --upload-file contents
 on 1 key export >sheet
 on 1 backup run target
+refuses 'nothing was restored' on 1 backup fill target
 kill $!
 wait
 grep -rq 'marker 4711' data
@@ -36,6 +37,7 @@ grep -rq 'marker 4711' data
 echo "encryption needs a new cluster, and a volume for the key"
 export SKEP_ENCRYPT=1 SKEP_SET_UP_ONLY=1
 refuses 'is not encrypted' on 1
+(export SKEP_RESTORE_FROM=target && refuses 'these volumes hold a cluster' on 1)
 rm -r data/* keys/*
 (key_folder=data && refuses 'a volume of its own' on 1)
 on 1
@@ -45,8 +47,9 @@ echo "a restore that fails or is interrupted is repeated"
 unset SKEP_ADMIN_PASSWORD_FILE
 export SKEP_RESTORE_FROM="$PWD/target" SKEP_SHEET_FILE="$PWD/sheet"
 (export SKEP_RESTORE_FLAGS='--backup 1' && refuses 'there is no backup 1' on 1)
-# The mark of that attempt makes this one look as if the container had died at its end.
+# This attempt looks as if the container had died at its end.
 on 1 restore-cluster --from target --sheet sheet --encrypt --yes >/dev/null
+touch data/n1/restore-unfinished
 prints '"restored":true' on 1
 
 echo "a founder does not restore while a peer is silent"
@@ -65,6 +68,7 @@ become 2 >n2.log 2>&1 &
 url=http://127.0.0.1:7002
 await prints 'being restored' file
 on 1 backup fill target
+grep -q 'SKEP_RESTORE_FROM is ignored' n1.log
 file | cmp - contents
 ! grep -r -e 'marker 4711' -e skep-master-key -e '"restored"' data n1.log n2.log || fail "a leak"
 

@@ -40,7 +40,7 @@ skep backup schedule /var/backups/skep/to
 await skep backup verify /var/backups/skep/to
 guest install -d -o skep /mnt/nas /home/nas
 for folder in /mnt/nas /home/nas /var/tmp; do
-    refuses ReadWritePaths skep backup schedule $folder/to
+    refuses ReadWritePaths skep backup schedule $folder/to --new
 done
 refuses ReadWritePaths skep backup schedule /var/backups/skep/to --scratch /mnt/nas
 refuses ReadWritePaths skep device add /mnt/nas/d2
@@ -51,7 +51,7 @@ mkdir debian/etc/systemd/system/skep.service.d
 printf '[Service]\nReadWritePaths=/mnt/nas\n' >debian/etc/systemd/system/skep.service.d/nas.conf
 guest systemctl daemon-reload
 guest systemctl restart skep
-await skep backup schedule /mnt/nas/to
+await skep backup schedule /mnt/nas/to --new
 await skep backup verify /mnt/nas/to
 skep device add /mnt/nas/d2
 

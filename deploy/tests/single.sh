@@ -32,6 +32,8 @@ await file --upload-file contents
 position=$("$entrypoint" status --json | jq -e '.groups[] | select(.id == 1) | .committed')
 refuses 'skep key export' "$entrypoint" backup run target
 [ ! -e target ]
+refuses 'cannot print' sh -c '"$0" key export >/dev/full' "$entrypoint"
+refuses 'recovery sheet' "$entrypoint" status --check
 "$entrypoint" key export >sheet
 "$entrypoint" backup run target
 stop
@@ -50,17 +52,24 @@ echo "the disk alone brings the files back"
 empty state
 refuses '--offline' "$entrypoint"
 rm state/master.key
+export SKEP_NODE_MASTER_KEY_FILE="$PWD/key/master.key" SKEP_RESTORE_FROM=target SKEP_SHEET_FILE=sheet
+refuses '--offline' "$entrypoint"
 "$entrypoint" backup saved --offline
 "$entrypoint" restore-cluster saved --prepare
+refuses 'it is a device' "$entrypoint" restore-cluster --from target --yes
 "$entrypoint" restore-cluster saved --yes
 start
 has_file
-refuses 'skep key export' "$entrypoint" backup run other
+refuses 'skep key export' "$entrypoint" backup run other --new
 stop
+unset SKEP_RESTORE_FROM
 
-echo "the copy goes once the key has a volume, and the first password follows the key"
+echo "the copy goes once the key has a volume and a sheet, and the first password follows the key"
+ls disk/master.key.*
 echo "$password" >state/first-password
-export SKEP_NODE_MASTER_KEY_FILE="$PWD/key/master.key" SKEP_MOVE_KEY=1
+mv key/master.key state
+export SKEP_MOVE_KEY=1
+"$entrypoint" key export | cmp - sheet
 start
 has_file
 stop
@@ -71,6 +80,22 @@ echo "an encrypted node keeps its key and its first password from the data"
 for volume in state disk key; do empty $volume; done
 SKEP_ENCRYPT=1 SKEP_SET_UP_ONLY=1 "$entrypoint"
 ! grep -rF -e skep-master-key -e "$(cat key/first-password)" state disk || fail "a leak"
+
+echo "no key has its only copy in memory"
+if [ "$(stat --file-system --format %T .)" != tmpfs ]; then (
+    export SKEP_SET_UP_ONLY=1 SKEP_DEVICE="$PWD/lasting/d1"
+    mkdir lasting && mount --bind lasting lasting
+    for volume in state key; do empty $volume; done
+    (export SKEP_ENCRYPT=1 && refuses 'is in memory' "$entrypoint")
+    export SKEP_NODE_DATA_DIR="$PWD/lasting/node"
+    (export SKEP_RESTORE_FROM=target SKEP_RESTORE_FLAGS=--new-key &&
+        refuses 'is in memory' "$entrypoint")
+    SKEP_NODE_MASTER_KEY_FILE="$PWD/lasting/master.key" "$entrypoint"
+    "$entrypoint"
+    "$entrypoint" key export >sheet
+    "$entrypoint"
+    ls lasting/master.key lasting/master.key.*
+) fi
 
 echo "a device that is a whole volume holds the copy itself"
 for volume in state disk; do empty $volume; done
