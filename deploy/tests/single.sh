@@ -34,6 +34,13 @@ refuses 'skep key export' "$entrypoint" backup run target
 [ ! -e target ]
 refuses 'cannot print' sh -c '"$0" key export >/dev/full' "$entrypoint"
 refuses 'recovery sheet' "$entrypoint" status --check
+# The reader of this pipe has gone before the command starts.
+mkfifo pipe
+for line in 'key export' join-token 'user create ann' 's3-key create admin' \
+    'token create --user admin' 'webhook create http://127.0.0.1:9 --folder common-files --as admin'; do
+    refuses 'cannot print the secret' sh -c "exec 3<>pipe >pipe 3<&-; skep $line"
+done
+refuses 'cannot print' sh -c 'skep user list >/dev/full'
 "$entrypoint" key export >sheet
 "$entrypoint" backup run target
 stop

@@ -86,10 +86,11 @@ pub(crate) enum BackupError {
     )]
     NoSpare,
     #[error(
-        "nothing was changed, because the devices hold spare copies of the metadata that are newer \
-         than this backup. A restore replaces them, and so loses the changes since the backup. To \
-         keep those, run `skep backup NEW_DIR --offline --config {}`, and restore NEW_DIR. To go \
-         back to this backup, repeat the command with --force",
+        "nothing was changed, because the devices hold spare copies of the metadata with changes \
+         that this backup lacks, and a restore replaces them. Save them with `skep backup NEW_DIR \
+         --offline --config {}`. NEW_DIR is then the cluster as it last ran, so restore it to lose \
+         nothing. But if that was itself the restore of an older backup, or you want to go back, \
+         repeat this command with --force",
         .0.display()
     )]
     NewerSpares(PathBuf),

@@ -151,7 +151,7 @@ pub fn run() -> ExitCode {
     };
     let result = match cli.command {
         Command::Status(arguments) if arguments.check => status::run_check(&arguments),
-        command => dispatch(command).map(|()| ExitCode::SUCCESS),
+        command => dispatch(command).and_then(|()| output::finish()).map(|()| ExitCode::SUCCESS),
     };
     match result {
         Ok(code) => {

@@ -24,6 +24,10 @@ pub use pace::RateMeter;
 pub use report::{Progress, WorkerReport, WorkerState};
 pub use transfers::Transfers;
 
+/// The workers that act outside the cluster. An off-site restore leaves them paused.
+pub const OUTWARD_WORKERS: [WorkerName; 3] =
+    [WorkerName::Mail, WorkerName::Webhooks, WorkerName::Backup];
+
 /// The workers of one node.
 #[derive(Debug)]
 pub struct Workers(BTreeMap<WorkerName, WorkerHandle>);

@@ -112,8 +112,14 @@ kinds! {
         to the old release on all nodes";
     NotServed not_served(reason) Critical
         "{reason}" after [OldNodeRunning];
-    WorkerPaused worker_paused(name) Fault
-        "the worker {name} is paused; `skep worker resume {name}` lets it continue";
+    WorkerPaused worker_paused(names) Fault
+        "paused workers: {names}; `skep worker resume NAME` lets each continue";
+    OutwardPaused outward_paused(names) Fault "paused workers that act outside the cluster: \
+        {names}. A drill must leave them so; otherwise run `skep worker resume NAME` for each";
+    SheetUnprinted sheet_unprinted() Fault "no node has printed the recovery sheet, so the files \
+        could be lost with the master key: run `skep key export`, and keep it on another machine";
+    KeyInMemory key_in_memory(file) Remark "the master key {file} is in memory: keep the recovery \
+        sheet, because the key must be supplied again after a restart";
 
     // Metadata
     SystemUnreadable system_unreadable(error) Fault

@@ -24,7 +24,7 @@ pub(super) async fn cost(pair: &mut SitePair<'_>) -> Result<SizeCost, Fault> {
         // A kept target would gain packs with every run, and stay locked after an interruption.
         let target = cluster_folder(&options.dir)?;
         let path = target.path().display().to_string();
-        let words = ["backup", "run", path.as_str()];
+        let words = ["backup", "run", path.as_str(), "--new"];
         // The second run still finds a change: the packs that the first has written.
         site.cluster.command(&words).await?;
         site.cluster.command(&words).await?;

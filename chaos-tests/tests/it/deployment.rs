@@ -183,11 +183,13 @@ fn compose_gives_each_node_a_valid_configuration() {
         check.env_remove("SKEP_RPC_JOIN_SECRET_FILE");
         assert!(output_of(&mut check).unwrap().contains(&format!("node {name}")));
     }
-    let files = "-f compose.yaml -f compose.encrypt.yaml -f compose.restore.yaml";
+    let files = "-f compose.yaml -f compose.encrypt.yaml -f compose.restore.yaml \
+                 -f compose.drill.yaml";
     let all = run(&format!(
         "cd container; export SKEP_KEY_DIR=/keys SKEP_RESTORE_FROM=s3://b SKEP_SHEET_FILE=/sheet
          docker-compose {files} config || docker compose {files} config"
     ));
+    assert!(all.contains("skep-drill_n1-state") && !all.contains("published: \"700"), "{all}");
     assert_eq!(all.matches("source: /keys/").count(), 6, "{all}");
     assert!(all.contains("s3://b") && !all.contains("source: admin-password"), "{all}");
 }

@@ -197,7 +197,9 @@ async fn a_removed_node_remembers_it_without_a_peer() {
     cluster.kill(0);
     cluster.stop(1).await;
     cluster.start_unready(1);
-    wait_for_removal(&cluster.client(1)).await;
+    let client = cluster.client(1);
+    let remembered = tokio::time::timeout(Duration::from_secs(20), wait_for_removal(&client));
+    remembered.await.expect("the restarted node has forgotten its removal");
 }
 
 async fn wait_for_removal(client: &skep_chaos_tests::client::Client) {

@@ -133,7 +133,7 @@ pub(crate) fn exposed_key<'a>(
     let beside = folders.find(|folder| is_shared(key_file, folder))?;
     Some(format!(
         "the master key {} shares a file system with {}, so that disk is enough to decrypt it; \
-         move the key to another disk or a tmpfs, and set `node.master_key_file`",
+         move the key to another disk, and set `node.master_key_file`",
         key_file.display(),
         beside.display()
     ))

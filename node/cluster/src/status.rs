@@ -207,7 +207,7 @@ impl StatusSource {
         backup::add_to(&mut status, &self.metadata);
         status.growth = *self.growth.borrow();
         status.removed_nodes = rows::removed_nodes(&system);
-        reports.into_iter().for_each(|report| report.add_to(&mut status));
+        workers::add_reports(&mut status, reports);
         expiry::add_to(&mut status, self.now_seconds());
         if !workers::is_parked(&status, &map) {
             warn_about_chunks(&mut status, silent_chunks);

@@ -1,18 +1,42 @@
 //! All terminal output: lines, tables and errors. Colour is used only on a terminal.
 
-use std::io::{IsTerminal, Write};
+use std::io::{ErrorKind, IsTerminal, Write};
+use std::sync::OnceLock;
 
 use comfy_table::presets::NOTHING;
 use comfy_table::{Cell, ContentArrangement, Table};
 use indicatif::{ProgressBar, ProgressStyle};
 use owo_colors::OwoColorize;
+use rustix::io::Errno;
 
+use super::errors::CliError;
 use crate::telemetry::log_queue;
 
-/// Prints a line to standard output.
+/// The first failure to write to standard output.
+static WRITE_ERROR: OnceLock<std::io::Error> = OnceLock::new();
+
+/// Prints a line to standard output. A failure is reported when the command ends.
 pub(super) fn line(text: impl AsRef<str>) {
-    // Ignore the error if the reader has closed the pipe.
-    let _closed = writeln!(std::io::stdout().lock(), "{}", text.as_ref());
+    if let Err(error) = writeln!(std::io::stdout().lock(), "{}", text.as_ref()) {
+        WRITE_ERROR.get_or_init(|| error);
+    }
+}
+
+/// Fails if a line was lost, unless its reader has closed the pipe.
+pub(super) fn finish() -> Result<(), CliError> {
+    let lost = WRITE_ERROR.get().filter(|error| error.kind() != ErrorKind::BrokenPipe);
+    lost.map_or(Ok(()), |error| Err(CliError::failed(format!("cannot print: {error}"))))
+}
+
+/// Fails with `remedy` unless all lines so far have reached their reader, or the disk.
+pub(super) fn confirm_secret(remedy: &str) -> Result<(), CliError> {
+    let error = match (WRITE_ERROR.get(), rustix::fs::fsync(std::io::stdout())) {
+        (Some(error), _) => error.to_string(),
+        // Pipes and terminals cannot be synced.
+        (None, Ok(()) | Err(Errno::INVAL | Errno::ROFS | Errno::NOTSUP)) => return Ok(()),
+        (None, Err(error)) => error.to_string(),
+    };
+    Err(CliError::failed(format!("cannot print the secret: {error}; {remedy}")))
 }
 
 /// Prints the heading of a table.

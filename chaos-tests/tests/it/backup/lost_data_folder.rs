@@ -68,7 +68,9 @@ async fn a_single_node_is_restored_from_its_devices_alone() {
         fs::create_dir(own.join(name)).unwrap();
     }
 
-    refused(&cluster, 0, "restore-cluster @older --prepare", "`skep backup NEW_DIR --offline");
+    for advice in ["`skep backup NEW_DIR --offline", "itself the restore of an older backup"] {
+        refused(&cluster, 0, "restore-cluster @older --prepare", advice);
+    }
     for command in ["node", "status", "init"] {
         refused(&cluster, 0, command, "run `skep backup DIR --offline");
     }

@@ -25,7 +25,8 @@ fn the_chart_works_with_an_api_server() {
 
 #[test]
 fn the_image_works_with_compose_and_caddy() {
-    let programs = "podman runc iptables docker-compose debootstrap dpkg-scanpackages jq oathtool";
+    let programs = "podman runc iptables docker-compose debootstrap dpkg-scanpackages jq oathtool \
+                    mkfs.ext4";
     let script = r#"containers.sh "$(command -v skep)""#;
     run_script("the_image_works_with_compose_and_caddy", script, programs);
 }

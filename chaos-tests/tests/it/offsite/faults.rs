@@ -24,7 +24,7 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     site.refuses("backup run n1", "holds other files");
     site.run("backup schedule to --every 1h");
     // Not even root can write there.
-    site.refuses("backup schedule other --scratch /proc/sys", "ReadWritePaths");
+    site.refuses("backup schedule other --new --scratch /proc/sys", "ReadWritePaths");
     site.await_status("a backup", |status| status["backup"]["last_success_at"].is_u64()).await;
     site.put("/common-files/large", 300_000).await;
     assert_eq!(site.json("backup run to")["copied_chunks"], 1);
@@ -54,7 +54,7 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     let restored = site.cluster.client(site.first).get("/common-files/large").await;
     assert!(restored.unwrap().unwrap() == contents(300_000), "the restored file differs");
     site.resume();
-    assert!(!site.run("status --json").contains("is paused"));
+    assert!(!site.run("status --json").contains("paused workers"));
     site.run("debug check");
 }
 

@@ -32,8 +32,8 @@ async fn everything_returns_and_the_old_key_is_shut_out() {
     site.lose_everything();
 
     let seed = configure_join_secret(&site);
-    let keys = tempfile::tempdir_in("/dev/shm").unwrap();
-    let exposed = restore_after_mistakes(&site, &keys.path().join("master.key"));
+    let data = tempfile::tempdir_in("/dev/shm").unwrap();
+    let exposed = restore_after_mistakes(&site, data.path());
     assert_eq!(exposed["second_factors"], json!(["ana"]));
     assert_eq!(exposed["s3_keys"], json!([pair["access_key"]]));
     site.cluster.start(1).await;
@@ -52,7 +52,7 @@ async fn everything_returns_and_the_old_key_is_shut_out() {
     assert!(signing_keys(&client).await.iter().all(|key| !old_keys.contains(key)));
 
     site.refuses("backup run old", "an empty target");
-    site.run("backup run new");
+    site.run("backup run new --new");
     site.refuses("backup list new --sheet sheet", "does not open this target");
     site.run("backup verify new --sheet new-sheet");
     site.refuses("key import --sheet sheet", "another master key");
@@ -77,10 +77,14 @@ async fn everything_returns_and_the_old_key_is_shut_out() {
 }
 
 /// Restores twice, saves the sheet as `new-sheet`, and returns the list of exposed secrets.
-fn restore_after_mistakes(site: &BackupSite, key_file: &Path) -> Value {
-    let config = fs::read_to_string(site.path("n2/skep.toml")).unwrap();
-    let beside_data = site.path("n2/master.key");
-    let config = config.replace(beside_data.to_str().unwrap(), key_file.to_str().unwrap());
+fn restore_after_mistakes(site: &BackupSite, data: &Path) -> Value {
+    let mut config = fs::read_to_string(site.path("n2/skep.toml")).unwrap();
+    let key_file = &site.path("n2/master.key");
+    // The key must be neither beside the data nor in memory.
+    for name in ["node", "d1"] {
+        let beside_key = site.path("n2").join(name);
+        config = config.replace(beside_key.to_str().unwrap(), data.join(name).to_str().unwrap());
+    }
     fs::write(site.path("n2/skep.toml"), config).unwrap();
     site.refuses("restore-cluster --from old --new-key --yes", "--sheet");
     site.run("key import --sheet sheet");

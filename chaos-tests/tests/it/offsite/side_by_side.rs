@@ -28,16 +28,19 @@ async fn a_drill_reaches_nobody_until_it_is_resumed() {
     let fill = site.command("backup fill to").output().unwrap();
     let notes = String::from_utf8_lossy(&fill.stderr);
     site.put("/common-files/drill", 100).await;
-    let warnings = site.json("status")["warnings"].to_string();
+    let warnings = site.run("status --brief");
+    assert!(warnings.contains("mail, webhooks, backup. A drill must leave them"), "{warnings}");
     for worker in ["mail", "webhooks", "backup"] {
         let command = format!("skep worker resume {worker}");
-        assert!(notes.contains(&command) && warnings.contains(&command), "{notes} {warnings}");
+        assert!(notes.contains(&command), "{notes}");
     }
+    site.run("backup run mine --new");
+    site.run("backup run mine");
     for line in ["backup run to", "backup run to --new", "backup schedule to"] {
         site.refuses(line, "`skep worker resume backup`");
     }
     assert_eq!(files_below(&site.path("to")), backups);
-    site.run("backup schedule own");
+    site.run("backup schedule own --new");
     let now = site.cluster.client(site.first).request(Method::POST, "/a/skep/cluster/back-up");
     assert_eq!(now.json(&json!({})).send().await.unwrap().status(), 409);
     assert!(timeout(Duration::from_secs(3), receiver.accept()).await.is_err(), "a post came");

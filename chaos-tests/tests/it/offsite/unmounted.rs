@@ -21,10 +21,10 @@ async fn a_target_that_has_gone_is_made_again_only_on_request() {
         site.refuses(line, "to --new`");
     }
     assert!(!site.path("to").exists());
-    site.run("backup run another");
 
-    // So it is after an upgrade, and on another node.
+    // So it is after an upgrade, and on another node, also once a second target has been noted.
     fs::remove_file(site.path("n1/node/backup-targets.json")).unwrap();
+    site.run("backup run away");
     site.refuses("backup run to", "The earlier backups are elsewhere");
     site.run("backup run to --new");
     site.run("backup run to");

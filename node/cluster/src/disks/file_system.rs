@@ -91,6 +91,13 @@ fn partly_shared<'a>(
     pairs.find(|[one, other]| !are_all_shared && are_shared(one, other))
 }
 
+/// Returns true if a restart would erase the master key, but not the node's metadata.
+#[must_use]
+pub fn is_key_in_memory(config: &Config) -> bool {
+    let is_in_memory = |path: &Path| matches!(type_of(path), Some(TMPFS | RAMFS));
+    is_in_memory(&config.node.master_key_file) && !is_in_memory(&config.node.data_dir)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,6 +8,7 @@ use skep_placement::ids::NodeId;
 use skep_ports::{ClusterStatus, Warning};
 
 use super::{Disks, file_system};
+use crate::identity::KEY_NOT_EXPORTED_MARK;
 
 /// The report of one node.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -16,6 +17,9 @@ pub(crate) struct FolderReport {
     paths: BTreeMap<u64, String>,
     pub(crate) warnings: Vec<Warning>,
     pub(crate) advice: Vec<String>,
+    /// True if the node has got its key without a sheet, and has printed none.
+    #[serde(default)]
+    pub(crate) lacks_sheet: bool,
 }
 
 impl FolderReport {
@@ -56,9 +60,13 @@ impl Disks {
         if self.key.is_some() {
             advice.extend(crate::encryption::exposed_key(&self.config, devices.clone()));
         }
-        let warnings = file_system::warnings(&self.config.node.data_dir, devices);
-        let former =
-            self.report.send_replace(FolderReport { paths, warnings: warnings.clone(), advice });
+        let mut warnings = file_system::warnings(&self.config.node.data_dir, devices);
+        if file_system::is_key_in_memory(&self.config) {
+            warnings.push(Warning::key_in_memory(self.config.node.master_key_file.display()));
+        }
+        let lacks_sheet = self.config.node.data_dir.join(KEY_NOT_EXPORTED_MARK).exists();
+        let report = FolderReport { paths, warnings: warnings.clone(), advice, lacks_sheet };
+        let former = self.report.send_replace(report);
         for warning in warnings.iter().filter(|warning| !former.warnings.contains(warning)) {
             tracing::warn!("{warning}");
         }

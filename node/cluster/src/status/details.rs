@@ -44,7 +44,7 @@ pub(crate) struct NodeDetails {
     protocols: Vec<ProtocolStatus>,
     transfers: TransferStatus,
     #[serde(default)]
-    folders: FolderReport,
+    pub(super) folders: FolderReport,
     /// The warnings about outside servers.
     #[serde(default)]
     outages: Vec<Warning>,

@@ -9,7 +9,7 @@ use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::{DeviceId, NodeId};
 use skep_ports::{ClusterStatus, DeviceStatus, ProgressStatus, Warning, WarningKind, WorkerStatus};
 use skep_raft::handle::Metadata;
-use skep_raft::workers::{WorkerName, WorkerState};
+use skep_raft::workers::{OUTWARD_WORKERS, WorkerName, WorkerState};
 use tokio::time::timeout;
 
 use super::details::NodeDetails;
@@ -31,10 +31,14 @@ pub(super) struct NodeReport {
     details: NodeDetails,
 }
 
-impl NodeReport {
-    pub(super) fn add_to(self, status: &mut ClusterStatus) {
-        status.workers.extend(self.workers);
-        self.details.add_to(status, self.node);
+/// Adds the reports of all nodes to the status.
+pub(super) fn add_reports(status: &mut ClusterStatus, reports: Vec<NodeReport>) {
+    if !reports.is_empty() && reports.iter().all(|report| report.details.folders.lacks_sheet) {
+        status.warnings.push(Warning::sheet_unprinted());
+    }
+    for NodeReport { node, workers, details } in reports {
+        status.workers.extend(workers);
+        details.add_to(status, node);
     }
 }
 
@@ -118,10 +122,16 @@ pub(super) fn sum_up(
     if status.warnings.iter().any(|warning| warning.kind == WarningKind::RestoreUnfinished) {
         return;
     }
-    for WorkerStatus { name, node, state, .. } in &status.workers {
-        if *node == status.answered_by && state == WorkerState::Paused.as_str() {
-            status.warnings.push(Warning::worker_paused(name));
-        }
+    let own = status.workers.iter().filter(|worker| worker.node == status.answered_by);
+    let (outward, others): (Vec<_>, Vec<_>) = own
+        .filter(|worker| worker.state == WorkerState::Paused.as_str())
+        .map(|worker| worker.name.as_str())
+        .partition(|name| OUTWARD_WORKERS.map(WorkerName::as_str).contains(name));
+    if !outward.is_empty() {
+        status.warnings.push(Warning::outward_paused(outward.join(", ")));
+    }
+    if !others.is_empty() {
+        status.warnings.push(Warning::worker_paused(others.join(", ")));
     }
 }
 

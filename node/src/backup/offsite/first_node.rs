@@ -17,7 +17,8 @@ use skep_cipher::DiskKey;
 use skep_cluster::admin_wire::BackupPage;
 use skep_cluster::config::Config;
 use skep_devices::device_store::{
-    DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, identity_of, is_vacant,
+    DeviceIdentity, DeviceOptions, DeviceStore, RECORDS_FOLDER, RocksIndexes, identity_of,
+    is_vacant,
 };
 use skep_devices::durable_file;
 use skep_devices::durable_file::FileError;
@@ -26,7 +27,7 @@ use skep_metadata::state::restored::WORKERS_AWAITING_CONTENTS;
 use skep_metadata::store::StateError;
 use skep_metadata::wire::meta::v1::{BackupRecord, ClusterRecord, NodeRecord};
 use skep_placement::ids::{ClusterId, DeviceId, GroupId, NodeId};
-use skep_raft::workers::WorkerName;
+use skep_raft::workers::{OUTWARD_WORKERS, WorkerName};
 
 use super::catalog::Catalog;
 use super::errors::OffsiteError;
@@ -39,19 +40,18 @@ use crate::backup::prepare::{MARK, cluster_map, lock_unused, prepare};
 use crate::backup::restore::StagedRestore;
 use crate::backup::{BackupError, unfinished_restore};
 
-/// The workers that act outside the cluster. They stay paused until an operator resumes them.
-pub(crate) const OUTWARD_WORKERS: [WorkerName; 3] =
-    [WorkerName::Mail, WorkerName::Webhooks, WorkerName::Backup];
 /// The number of node and device ids that the old cluster may have used after the backup.
 const SKIPPED_IDS: u64 = 1_000;
 const INDEX_CACHE_BYTES: usize = 1 << 20;
 
 /// Fails unless the node's folders are empty, or hold a restore that has never been started.
 pub(crate) fn require_empty(config: &Config) -> Result<(), OffsiteError> {
-    if lock_unused(config)?.path().join(MARK).exists() {
-        return Ok(());
-    }
+    let is_repeated = lock_unused(config)?.path().join(MARK).exists();
     for path in config.devices.iter().map(|device| &device.path) {
+        // Every start leaves records, so the devices of an earlier attempt have none.
+        if is_repeated && !path.join(RECORDS_FOLDER).exists() {
+            continue;
+        }
         if matches!(identity_of(path), Ok(Some(_))) {
             return Err(OffsiteError::HoldsDevice(path.clone()));
         }

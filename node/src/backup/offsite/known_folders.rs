@@ -2,7 +2,7 @@
 //!
 //! Invariant: a backup never takes the folder beneath a missing mount for its target.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -19,6 +19,9 @@ const FILE_BYTES_MAX: u64 = 16 << 20;
 pub(crate) struct KnownFolders {
     targets: BTreeSet<String>,
     mount_points: BTreeSet<String>,
+    /// The id of the backup that a command on this node has last added to each folder or bucket.
+    #[serde(default)]
+    last_backups: BTreeMap<String, String>,
 }
 
 impl KnownFolders {
@@ -28,8 +31,14 @@ impl KnownFolders {
         text.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.targets.is_empty()
+    pub(crate) fn has_made(&self, backup: &str) -> bool {
+        self.last_backups.values().any(|id| id == backup)
+    }
+
+    pub(crate) fn add_backup(data_folder: &Path, target: &str, id: &str) -> Result<(), FileError> {
+        let mut notes = Self::load(data_folder);
+        notes.last_backups.insert(target.to_owned(), id.to_owned());
+        notes.store(data_folder)
     }
 
     pub(crate) fn has(&self, target: &Path) -> bool {
@@ -56,10 +65,11 @@ impl KnownFolders {
                 notes.mount_points.remove(&text_of(folder));
             }
         }
-        if notes == before {
-            return Ok(());
-        }
-        let text = serde_json::to_vec_pretty(&notes).expect("plain fields always serialize");
+        if notes == before { Ok(()) } else { notes.store(data_folder) }
+    }
+
+    fn store(&self, data_folder: &Path) -> Result<(), FileError> {
+        let text = serde_json::to_vec_pretty(self).expect("plain fields always serialize");
         durable_file::write(&data_folder.join(FILE), &text, MODE_PLAIN)
     }
 }

@@ -1,7 +1,7 @@
 //! Opens the target to which `skep backup run` and `schedule` write.
 //!
 //! Invariants: a target that has gone is made again only with `--new`, and a restored cluster adds
-//! nothing to existing backups until its operator has said that it is no drill.
+//! nothing to the backups of others until its operator has said that it is no drill.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ use super::status;
 use crate::backup::offsite::errors::OffsiteError;
 use crate::backup::offsite::known_folders::KnownFolders;
 use crate::backup::offsite::location::TargetLocation;
-use crate::backup::offsite::manifest::BackupManifest;
+use crate::backup::offsite::manifest::{BackupManifest, ListedBackup};
 use crate::backup::offsite::target::{BackupTarget, IfNew};
 use crate::cli::errors::CliError;
 use crate::cli::output;
@@ -60,11 +60,14 @@ impl Destination<'_> {
         let target = self.options.open(self.location, &master, if_new).await?;
         remember(self.location, self.config);
         let is_paused = self.calls.is_paused(WorkerName::Backup).await?;
-        if is_paused && !BackupManifest::list(&target).await?.is_empty() {
+        let notes = KnownFolders::load(&self.config.node.data_dir);
+        let is_foreign = |newest: &ListedBackup| !notes.has_made(&newest.summary.id);
+        if is_paused && BackupManifest::list(&target).await?.last().is_some_and(is_foreign) {
             return Err(CliError::failed(format!(
-                "the worker backup is paused, as it is after a restore, and {} has backups. Those \
-                 of a drill would displace the original cluster's, so a drill needs an empty \
-                 target. If this is no drill, run `skep worker resume backup`",
+                "the worker backup is paused, as it is after a restore, and this node did not make \
+                 the newest backup in {}. A drill's would displace the original cluster's, so a \
+                 drill needs a target of its own. Only if this is no drill, run `skep worker \
+                 resume backup`",
                 self.location
             )));
         }
@@ -90,9 +93,8 @@ impl Destination<'_> {
         if notes.has(folder) {
             return Err(self.refusal(&format!("{missing} It was one before")));
         }
-        // The backups so far may be those of another node, or of a release that kept no notes.
-        if notes.is_empty()
-            && self.is_on_own_disk(folder)
+        // Another node, or a release that kept no notes, may have written to a disk there.
+        if self.is_on_own_disk(folder)
             && status::fetch(&self.calls.0).await?.last_success_at.is_some()
         {
             return Err(self.refusal(&format!("{missing} The earlier backups are elsewhere")));

@@ -20,6 +20,7 @@ use skep_metadata::wire::meta::v1::{
     ChunkRecord, FinishRestore, PlacedChunk, RepairPage, RepairQuery, backup_command,
 };
 use skep_placement::ids::GroupId;
+use skep_raft::workers::{OUTWARD_WORKERS, WorkerName};
 use tokio::sync::Semaphore;
 
 use super::access::{TargetOptions, read_sheet};
@@ -27,7 +28,6 @@ use super::calls::{BackupCalls, command, request};
 use super::destination;
 use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::catalog::wanted::WantedChunk;
-use crate::backup::offsite::first_node::OUTWARD_WORKERS;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::target::IfNew;
 use crate::backup::offsite::work_meter::WorkMeter;
@@ -69,6 +69,16 @@ impl FillArguments {
         let config = self.source.load()?;
         let calls = BackupCalls(Admin::of(&config, None)?);
         let done = self.restore(&config, &calls).await?;
+        // A restore leaves this worker paused, so its last step can be repeated.
+        if done.restored_chunks + done.missing_chunks == 0
+            && calls.require_contents().await.is_ok()
+            && !calls.is_paused(WorkerName::Backup).await?
+        {
+            return Err(CliError::failed(
+                "nothing was restored, because this cluster is not being restored, and can read \
+                 all its files; a restore or a drill begins on empty nodes",
+            ));
+        }
         let is_finished = done.missing_chunks == 0 || self.accept_loss;
         if is_finished {
             calls.retry(command(backup_command::What::FinishRestore(FinishRestore {}))).await?;

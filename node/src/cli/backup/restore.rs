@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::json;
 use skep_cluster::config::Config;
+use skep_cluster::disks::file_system::is_key_in_memory;
 use skep_cluster::encryption::AtRest;
 use skep_cluster::master_key::MasterKey;
 
@@ -67,6 +68,13 @@ impl OffsiteRestore<'_> {
         first_node::require_empty(config)?;
         if self.encrypt && !manifest.encrypted {
             skep_cluster::encryption::require_key_apart(config).map_err(CliError::usage)?;
+        }
+        if self.new_key && is_key_in_memory(config) {
+            return Err(CliError::usage(format!(
+                "nothing was changed, because {} is in memory, so a restart would lose the new \
+                 key; set `node.master_key_file` to a disk, at least until its sheet is printed",
+                key_file.display()
+            )));
         }
         self.check_key(config, &master)?;
         let work = options.watch(&meter, async {

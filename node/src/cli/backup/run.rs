@@ -15,6 +15,7 @@ use super::calls::{BackupCalls, command};
 use super::destination::{Creation, Destination, SHEET_NOTE};
 use super::download_with_retries;
 use crate::backup::offsite::catalog::Catalog;
+use crate::backup::offsite::known_folders::KnownFolders;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::lock::{LockHolder, TargetLock};
 use crate::backup::offsite::manifest::{BackupNumber, BackupSummary};
@@ -115,6 +116,11 @@ impl BackupRunArguments {
             run.bytes_per_second = self.limit;
             let summary = run.copy(calls, &lock).await?;
             destination.require_mounted()?;
+            let name = self.target.to_string();
+            if let Err(error) = KnownFolders::add_backup(&config.node.data_dir, &name, &summary.id)
+            {
+                output::note(&error.to_string());
+            }
             catalog.keep_new_indexes(meter).await;
             Ok::<_, CliError>(summary)
         });

@@ -63,7 +63,10 @@ impl ScheduleArguments {
             output::note(SHEET_NOTE);
         }
         if found.schedule.is_some() && calls.is_paused(WorkerName::Backup).await? {
-            output::note("no scheduled run starts until you run `skep worker resume backup`");
+            output::note(
+                "no scheduled run starts until you run `skep worker resume backup`. A drill must \
+                 not, and uses `skep backup run` instead",
+            );
         }
         Ok(())
     }

@@ -101,6 +101,7 @@ pub(in crate::cli) fn run(arguments: &WebhookArguments) -> Result<(), CliError> 
             let secret = text(&made["secret"]);
             let done = format!("created webhook {id}\nits secret is shown only now: {secret}");
             target.report(&made, &done);
+            output::confirm_secret("delete this webhook, and create it again")?;
         }
         WebhookCommand::List(target) => {
             let all = in_snake_case(target.get("/a/skep/webhooks")?);

@@ -172,5 +172,5 @@ fn create(owner: &KeyOwner, options: &TokenOptions, setup: &SetupOptions) -> Res
         ));
         output::line(format!("AWS_ACCESS_KEY_ID={access}\nAWS_SECRET_ACCESS_KEY={secret}"));
     }
-    Ok(())
+    output::confirm_secret("revoke this key, and create another")
 }

@@ -109,6 +109,7 @@ pub(crate) fn run(arguments: &TokenArguments) -> Result<(), CliError> {
                 end(made.expires_at)
             ));
             output::line(made.secret);
+            output::confirm_secret("revoke this token, and create another")?;
         }
         TokenCommand::Delete { target, id } => {
             let request = DeleteTokenRequest { id: id.clone() };

@@ -140,8 +140,7 @@ pub(crate) fn run(arguments: &UserArguments) -> Result<(), CliError> {
             target.node.with_admin(async |admin| {
                 admin.ask(async |calls| calls.create_user(request).await).await
             })?;
-            password.report(target, &format!("created user {login}"));
-            Ok(())
+            password.report(target, &format!("created user {login}"))
         }
         UserCommand::Password { target, login, password_file } => {
             let password = Password::of(password_file)?;
@@ -155,8 +154,7 @@ pub(crate) fn run(arguments: &UserArguments) -> Result<(), CliError> {
                 &format!(
                     "set the password of {login} and revoked their sessions and access tokens"
                 ),
-            );
-            Ok(())
+            )
         }
         UserCommand::Change {
             target,
@@ -260,13 +258,15 @@ impl Password {
     }
 
     /// Reports success, with the password if it was generated.
-    fn report(&self, target: &RestTarget, done: &str) {
+    fn report(&self, target: &RestTarget, done: &str) -> Result<(), CliError> {
         let password = self.text.as_str();
         if self.generated {
             let lines = format!("{done}\npassword: {password} (shown once)");
             target.report(&json!({"Success": true, "Password": password}), &lines);
+            output::confirm_secret("set another password with `skep user password`")
         } else {
             target.report(&json!({"Success": true}), done);
+            Ok(())
         }
     }
 }

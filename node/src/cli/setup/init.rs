@@ -117,6 +117,9 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<(), CliError> {
         form(&config, options).await.map_err(|error| CliError::failed(error.to_string()))
     })?;
     print_summary(&formed, &config.file, generated.then_some(admin_password.as_str()));
+    output::confirm_secret(
+        "the cluster exists, so run `skep key export`, and later `skep user password admin`",
+    )?;
     if arguments.encrypt {
         output::note(
             "the cluster is encrypted: if its key and this sheet are lost, so are all files",

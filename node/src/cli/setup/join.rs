@@ -165,6 +165,7 @@ pub(crate) fn run_token(arguments: &JoinTokenArguments) -> Result<(), CliError> 
         output::moment(made.expires_at)
     ));
     output::line(made.token);
+    output::confirm_secret("create another token")?;
     Ok(())
 }
 

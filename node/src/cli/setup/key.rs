@@ -77,6 +77,7 @@ pub(crate) fn run(arguments: &KeyArguments) -> Result<(), CliError> {
                 "keep this sheet secret: anyone who has it can decrypt the cluster's keys",
             );
             output::line(key.sheet().trim_end());
+            output::confirm_secret("repeat the command")?;
             let mark = config.node.data_dir.join(KEY_NOT_EXPORTED_MARK);
             if mark.exists()
                 && let Err(error) = std::fs::remove_file(&mark)

@@ -73,7 +73,7 @@ pub(crate) struct RestoreClusterArguments {
     #[arg(long)]
     yes: bool,
     /// Accepts that the listed devices and file versions are lost. With --prepare, it gives up only
-    /// the spare copies of the metadata that are newer than the backup.
+    /// the changes that the spare copies of the metadata have and the backup lacks.
     #[arg(long)]
     force: bool,
 }
