@@ -224,6 +224,8 @@ pub const WORKSPACE_ATTRIBUTES: usize = 64;
 pub const WORKSPACE_ATTRIBUTE_BYTES: usize = 4_096;
 /// The maximum number of steps in a batch.
 pub const BATCH_STEPS: usize = 10_000;
+/// The maximum number of parent folders that the recursive steps of a batch may have to create.
+pub const BATCH_PARENTS: usize = 20_000;
 /// The number of steps up to which a batch never waits for memory.
 pub(crate) const BATCH_STEPS_FREE: usize = 128;
 /// The estimated memory of one step, from its proof to its rows and its part of the answer.

@@ -1,7 +1,5 @@
 //! `/a/tree/batch`: applies many changes to one datasource atomically.
 
-use std::time::Duration;
-
 use axum::extract::State;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -15,9 +13,9 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
-use crate::limits;
 use crate::rest::messages::TreeNode;
 use crate::service::files::batch::{Step, check_step_count};
+use crate::service::files::batch_memory::BatchSize;
 use crate::service::files::tree::{parse_entry_id, same_entry};
 use crate::service::objects::spelling;
 use crate::service::paths::user_path::UserPath;
@@ -93,8 +91,14 @@ pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> Rest
     let message: BatchRequest = request.json()?;
     let caller = request.caller().await?;
     check_step_count(message.operations.len())?;
-    let size = message.operations.iter().map(|it| steps_for(&it.path, it.recursive)).sum();
-    let _memory = caller.service().batch_memory.reserve(size).await?;
+    let mut size = BatchSize::default();
+    for operation in &message.operations {
+        size.add(&operation.path, operation.recursive)?;
+        if matches!(operation.kind.as_str(), "MOVE" | "DELETE") {
+            size.forget_parents();
+        }
+    }
+    let mut memory = caller.service().batch_memory.reserve(size.in_steps()).await?;
     let mut steps = Vec::with_capacity(message.operations.len());
     let mut places = Vec::with_capacity(message.operations.len());
     let (mut tree, mut content) = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());
@@ -104,22 +108,11 @@ pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> Rest
         places.push(step.final_place().clone());
         steps.push(step);
     }
-    let context = caller.context().clone().waiting(wait_for(steps.len()));
+    memory.keep_until_applied(caller.service(), places[0].datasource());
+    let context = caller.context().clone().waiting(size.wait());
     let entries = caller.service().batch(steps, &context).await?;
     let nodes = entry_nodes(entries.iter().zip(&places), true);
     Ok(answer(BatchResponse { nodes }))
-}
-
-/// Returns the number of steps whose memory a change at `path` may need. Each parent that it
-/// creates takes a quarter of a step's.
-pub(in crate::rest) fn steps_for(path: &str, is_recursive: bool) -> usize {
-    1 + if is_recursive { path.matches('/').count() / 4 } else { 0 }
-}
-
-/// Returns the time that a batch of this length may take, including its account's pause.
-fn wait_for(steps: usize) -> Duration {
-    let steps = u32::try_from(steps).expect("the number of steps has been checked");
-    limits::METADATA_WAIT + limits::BATCH_STEP_WAIT * steps
 }
 
 fn step_of(

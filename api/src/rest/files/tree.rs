@@ -23,6 +23,7 @@ use crate::rest::messages::{
     NodesCollection, RestoreNodesRequest, RestoreNodesResponse, SentNode, TreeNode,
 };
 use crate::service::content::PutRequest;
+use crate::service::files::batch_memory::BatchSize;
 use crate::service::content::extras::PutExtras;
 use crate::service::files::batch::Step;
 use crate::service::files::tree::{DeleteRequest, FolderRequest, StatRequest, same_entry};
@@ -180,9 +181,9 @@ async fn create_in_one_batch(
     if message.nodes.len() < 2 || caller.identity().link {
         return Ok(None);
     }
-    let size = message.nodes.iter().map(|it| super::batch::steps_for(&it.path, message.recursive));
-    let size = size.sum();
-    let _memory = caller.service().batch_memory.reserve(size).await?;
+    let mut size = BatchSize::default();
+    message.nodes.iter().try_for_each(|it| size.add(&it.path, message.recursive))?;
+    let mut memory = caller.service().batch_memory.reserve(size.in_steps()).await?;
     let mut steps = Vec::with_capacity(message.nodes.len());
     let mut places: Vec<Place> = Vec::with_capacity(message.nodes.len());
     let (mut folders, mut files) = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());
@@ -223,7 +224,9 @@ async fn create_in_one_batch(
         steps.push(step);
         places.push(place);
     }
-    let entries = Box::pin(caller.service().batch(steps, &caller.context().continued()))
+    memory.keep_until_applied(caller.service(), places[0].datasource());
+    let context = caller.context().clone().waiting(size.wait());
+    let entries = Box::pin(caller.service().batch(steps, &context))
         .await
         .map_err(|failure| {
             match failure.code {

@@ -251,7 +251,7 @@ async fn change_node(caller: &Caller, path: &str, values: Vec<(String, String)>)
 
 /// Authorizes all changes, and then applies them.
 async fn apply(caller: &Caller, changes: Vec<NoteUpdate>) -> Result<(), Failure> {
-    let _memory = caller.service().batch_memory.reserve(changes.len()).await?;
+    let mut memory = caller.service().batch_memory.reserve(changes.len()).await?;
     let mut steps = Vec::with_capacity(changes.len());
     let (mut locks, mut namespaces) = (Vec::new(), BTreeMap::new());
     for NoteUpdate { place, namespace: name, json } in changes {
@@ -295,6 +295,7 @@ async fn apply(caller: &Caller, changes: Vec<NoteUpdate>) -> Result<(), Failure>
         by_part.entry(splits.then(|| step.final_place().datasource())).or_default().push(step);
     }
     for steps in by_part.into_values() {
+        memory.keep_until_applied(caller.service(), steps[0].final_place().datasource());
         caller.service().batch(steps, &caller.context().continued()).await?;
     }
     Ok(())

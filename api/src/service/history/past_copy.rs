@@ -60,7 +60,8 @@ impl Service {
         } else {
             (Vec::new(), false)
         };
-        let _memory = self.batch_memory.reserve(below.len()).await?;
+        let mut memory = self.batch_memory.reserve(below.len()).await?;
+        memory.keep_until_applied(self, to.subject().datasource());
         for _ in 0..TRIES {
             let context = context.continued();
             let there = self.stat_if_exists(&mut to, StatRequest::default(), &context).await?;

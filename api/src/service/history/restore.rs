@@ -166,13 +166,14 @@ impl Service {
             if settings.dry_run || steps.len() <= 1 {
                 return Ok(maybe_applied.unwrap_or(restored));
             }
-            let _memory = match self.batch_memory.reserve(steps.len()).await {
+            let mut memory = match self.batch_memory.reserve(steps.len()).await {
                 Ok(memory) => memory,
                 Err(refusal) => {
                     failure = refusal;
                     break;
                 }
             };
+            memory.keep_until_applied(self, place.datasource());
             confirm(restored, settings.began_at).await?;
             // Restart the deadline, because comparing a large folder may have used it up. It is
             // short even for a job, so that the command is not sent long after it was authorized.

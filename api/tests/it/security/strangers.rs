@@ -103,6 +103,20 @@ async fn long_paths_and_long_lists_are_refused_before_they_are_processed() {
         let batch = json!({"Operations": vec![step; count]});
         assert_eq!(node.rest(&token, "POST", "/a/tree/batch", &batch).await.status, 413);
     }
+    // The workspace is missing, so only a refusal before any proposal can be a 413.
+    let deep = |top: usize| format!("missing/{top}{}", "/a".repeat(200));
+    let count = limits::BATCH_PARENTS / 200 + 1;
+    let create = |top| json!({"Type": "CREATE_FOLDER", "Path": deep(top), "Recursive": true});
+    let again = [create(0), json!({"Type": "DELETE", "Path": "missing/0"})];
+    let nodes = (0..count).map(|top| json!({"Path": deep(top), "Type": "COLLECTION"}));
+    for (path, body, status) in [
+        ("/a/tree/batch", json!({"Operations": (0..count).map(create).collect::<Value>()}), 413),
+        ("/a/tree/batch", json!({"Operations": vec![again; count].concat()}), 413),
+        ("/a/tree/batch", json!({"Operations": vec![create(0); count]}), 404),
+        ("/a/tree/create", json!({"Nodes": nodes.collect::<Value>(), "Recursive": true}), 413),
+    ] {
+        assert_eq!(node.rest(&token, "POST", path, &body).await.status, status, "{path}");
+    }
     let parameters = json!({"nodes": vec!["missing"; 2_000], "target": "missing"});
     let job = json!({"JsonParameters": parameters.to_string()});
     assert_eq!(node.rest(&token, "PUT", "/a/jobs/user/copy", &job).await.status, 400);
