@@ -64,6 +64,22 @@ tests:
         exp_samples:
           - { labels: '{kind="node_silent", severity="warning"}', value: 1 }
           - { labels: '{kind="node_removed", severity="warning"}', value: 1 }
+  - name: a removed node does not hide a dead cluster
+    interval: 4m
+    input_series:
+      - { series: 'up{job="skep", instance="a"}', values: 0+0x12 1+0x17 }
+      - { series: 'skep_status_age_seconds{job="skep", instance="a"}', values: _x13 9+0x17 }
+      - { series: 'up{job="skep", instance="b"}', values: 1+0x30 }
+      - { series: 'skep_status_warnings{job="skep", instance="b", kind="node_removed", severity="warning"}', values: 1+0x30 }
+    promql_expr_test:
+      - eval_time: 40m
+        expr: count by (alertname) (ALERTS{alertstate="firing", severity="critical"})
+        exp_samples:
+          - { labels: '{alertname="SkepClusterDown"}', value: 1 }
+          - { labels: '{alertname="SkepStatusMissing"}', value: 1 }
+      - eval_time: 80m
+        expr: ALERTS{severity="critical"}
+        exp_samples: []
   - name: a fault fires once without a ready reporter, and clears
     interval: 4m
     input_series:

@@ -18,12 +18,15 @@ groups:
 
       - alert: SkepClusterDown
         expr: |
-          max by (job) (up{job=~".*skep.*"}) == 0
+          max by (job) (
+            (up{job=~".*skep.*"} unless on (job, instance) skep_status_warnings{kind="node_removed"})
+            or 0 * up{job=~".*skep.*"}
+          ) == 0
           or absent(up{job=~".*skep.*"})
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "Prometheus reaches no node"
+          summary: "Prometheus reaches no node of the cluster"
           description: >-
             Run `skep status` on a node. If that works, check `metrics.listen`, the firewall, and
             that the job's name contains `skep`. Otherwise read `journalctl -u skep`, and start the

@@ -23,7 +23,7 @@ use skep_devices::device_store::metrics::RECORDS_CORRUPT;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::cluster_view::DeviceState;
-use skep_ports::Readiness;
+use skep_ports::{Readiness, WarningKind};
 use skep_raft::metrics as raft_names;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 use time::OffsetDateTime;
@@ -44,6 +44,9 @@ pub(crate) struct MetricsSource {
 impl MetricsSource {
     /// Returns all metrics of the process in Prometheus' text format.
     pub(crate) fn render(&self, status: &StatusSource, readiness: &Readiness) -> String {
+        if status.metadata.is_removed() {
+            return render_removed();
+        }
         let groups = LocalGroups::read(status);
         start_alert_counters(status, &groups.replicas);
         status.metadata.workers().export_metrics();
@@ -70,6 +73,17 @@ impl MetricsSource {
             gauge!(names::HTTPS_REMAINING).set((end - OffsetDateTime::now_utc()).as_seconds_f64());
         }
     }
+}
+
+/// A removed node says only that. Its last view of the cluster would hide every later outage.
+fn render_removed() -> String {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    metrics::with_local_recorder(&recorder, || {
+        names::describe();
+        gauge!(names::NODE_READY).set(0.0);
+        reported_status::record_warning(WarningKind::NodeRemoved);
+    });
+    recorder.handle().render() + &process::render()
 }
 
 fn record_hardware(status: &StatusSource) {

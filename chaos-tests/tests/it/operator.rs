@@ -200,6 +200,10 @@ async fn a_removed_node_remembers_it_without_a_peer() {
     let client = cluster.client(1);
     let remembered = tokio::time::timeout(Duration::from_secs(20), wait_for_removal(&client));
     remembered.await.expect("the restarted node has forgotten its removal");
+    let metrics = cluster.client(1).metrics().await.expect("it is still scraped");
+    let own: Vec<_> = metrics.lines().filter(|line| line.starts_with("skep_")).collect();
+    assert_eq!(own.len(), 2, "it must not vouch for the cluster: {own:?}");
+    assert!(metrics.contains("node_removed") && own.contains(&"skep_node_ready 0"), "{own:?}");
 }
 
 async fn wait_for_removal(client: &skep_chaos_tests::client::Client) {

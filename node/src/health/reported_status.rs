@@ -72,6 +72,15 @@ impl ReportedStatus {
     }
 }
 
+pub(super) fn record_warning(kind: WarningKind) {
+    let severity = match kind.severity() {
+        WarningSeverity::Remark => "remark",
+        WarningSeverity::Fault => "warning",
+        WarningSeverity::Critical => "critical",
+    };
+    gauge!(names::STATUS_WARNINGS, "kind" => kind.name(), "severity" => severity).increment(1.0);
+}
+
 fn is_reporter(own: NodeId, alive: &BTreeMap<NodeId, bool>) -> bool {
     alive.range(..own).filter(|(_node, is_alive)| **is_alive).count() < REPORTERS
 }
@@ -92,15 +101,7 @@ impl StatusSummary {
 
     fn record(&self) {
         gauge!(names::STATUS_AGE).set(self.collected_at.elapsed().as_secs_f64());
-        for kind in &self.warnings {
-            let severity = match kind.severity() {
-                WarningSeverity::Remark => "remark",
-                WarningSeverity::Fault => "warning",
-                WarningSeverity::Critical => "critical",
-            };
-            gauge!(names::STATUS_WARNINGS, "kind" => kind.name(), "severity" => severity)
-                .increment(1.0);
-        }
+        self.warnings.iter().copied().for_each(record_warning);
         if let Some(zone) = self.zone_can_fail {
             gauge!(names::STATUS_CAN_FAIL, "domain" => "zone").set(f64::from(zone.now));
         }
