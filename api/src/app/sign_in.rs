@@ -84,7 +84,7 @@ impl App {
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
         let view = self.service().metadata().system(context.deadline()).await?;
-        let user = match call.0.as_str() {
+        let user = match call.login.as_str() {
             "" => first_administrator(&view)?,
             login => by_login(&view, login)?,
         };
@@ -99,7 +99,7 @@ impl App {
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
         if proof.who().is_operator() {
-            return self.operator_caller(&OperatorCall(String::new()), context).await;
+            return self.operator_caller(&OperatorCall::default(), context).await;
         }
         let view = self.service().metadata().system(context.deadline()).await?;
         self.caller_for(SignedIn::clone(proof.who()), view, context).await

@@ -255,6 +255,11 @@ impl RequestContext {
         self.asker.admitted.get().map_or(AuditReads::None, |(_, reads)| *reads)
     }
 
+    /// Returns true if the request must change nothing. See [`OperatorCall::is_rehearsal`].
+    pub(crate) fn is_rehearsal(&self) -> bool {
+        self.operator.as_ref().is_some_and(|call| call.is_rehearsal)
+    }
+
     /// Returns true if the client has been authenticated.
     pub(crate) fn is_signed_in(&self) -> bool {
         self.asker.authenticated.get().is_some()
@@ -392,10 +397,15 @@ fn is_plain(id: &str) -> bool {
         && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte))
 }
 
-/// A request extension that marks a call as an operator's, and names the account whose rights it
-/// uses. No client can send an extension, and only `server/operator.rs` creates one.
-#[derive(Clone, Debug)]
-pub(crate) struct OperatorCall(pub(crate) String);
+/// A request extension that marks a call as an operator's. No client can send an extension, and
+/// only `server/operator.rs` creates one.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OperatorCall {
+    /// The account whose rights the call uses, or an empty text for an administrator.
+    pub(crate) login: String,
+    /// True if the call ends at its first command, which is only checked.
+    pub(crate) is_rehearsal: bool,
+}
 
 #[cfg(test)]
 mod tests {

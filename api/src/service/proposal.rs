@@ -282,6 +282,11 @@ impl Service {
             let turn = OptionFuture::from(turn).await.transpose()?;
             let view = self.authorize(proof, command, deadline).await?;
             further(&view, command)?;
+            if context.is_rehearsal() {
+                let checked = Box::pin(self.refuse_before_log(proof, view, command.clone())).await;
+                let passed = Failure::new(ErrorCode::MethodNotAllowed, "it was only rehearsed");
+                return Err(checked.err().unwrap_or(passed).audit(AuditRule::Already));
+            }
             if is_paced
                 && skep_metadata::wire::encoded_bytes(command) > limits::REHEARSED_COMMAND_BYTES
             {

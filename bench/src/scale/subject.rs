@@ -68,7 +68,7 @@ impl ScaleSubject {
         if matches!(store, ScaledStore::MovedSkep) {
             cluster.command(&["datasource", "spread", "personal", "--yes"]).await?;
             cluster.wait_calm().await?;
-            cluster.command(&["datasource", "spread-homes", "personal"]).await?;
+            cluster.command(&["datasource", "spread-homes", "personal", "--yes"]).await?;
         }
         let groups = cluster.wait_calm().await?["groups"].as_array().map(Vec::len);
         let side = cluster.side();

@@ -25,6 +25,19 @@ async fn people_and_shares_are_managed_from_the_command_line() {
     for line in ["user delete carla --dry-run", "workspace delete common-files --dry-run"] {
         assert!(operator.try_run(line).is_err(), "skep {line} finds nothing to delete");
     }
+    operator.run("user create root --admin");
+    operator.confirm("user delete admin", "user list", "tokens");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_home_moves_only_with_consent() {
+    let operator = Operator(Cluster::start(ClusterOptions::nodes(1)).await);
+    operator.0.client(0).make_folder("/personal-files/plans").await;
+    operator.run("datasource spread personal --yes");
+    let line = "datasource spread-homes personal --user admin";
+    let refusal = operator.try_run(line).expect_err("the command needs --yes");
+    assert!(refusal.contains("time travel") && refusal.contains("--yes"), "{refusal}");
+    operator.shows(&format!("{line} --yes"), &["moved 1 of 1"]);
 }
 
 struct Operator(Cluster);
@@ -60,6 +73,15 @@ impl Operator {
         assert_ne!(self.run(list), before, "skep {line} --yes has changed nothing");
     }
 
+    /// Asserts that a command is refused in the same way, whether or not it is confirmed.
+    fn refuses(&self, line: &str, why: &str) {
+        for flag in ["", " --dry-run", " --yes"] {
+            let refusal = self.try_run(&format!("{line}{flag}")).expect_err("it is refused");
+            let is_right = refusal.contains(why) && !refusal.contains("with --yes");
+            assert!(is_right, "skep {line}{flag}: {refusal}");
+        }
+    }
+
     fn create_user(&self, login: &str) -> Client {
         let made = self.json(&format!("user create {login}"));
         self.0.client(0).signed_in_as(login, text(&made["Password"]))
@@ -91,9 +113,9 @@ fn groups_roles_and_teams(operator: &Operator) {
     operator.shows("group list", &["/staff/sales"]);
     operator.shows("group members /staff", &["bob", "standard"]);
     operator.shows("user show bob", &["/staff/sales", "Auditors", "Design"]);
-    for line in
-        ["group delete /staff/sales --yes", "user move nobody /staff", "role add Design bob"]
-    {
+    operator.refuses("group delete /staff/sales", "1 members");
+    operator.refuses("user delete admin", "administrator");
+    for line in ["user move nobody /staff", "role add Design bob"] {
         assert!(operator.try_run(line).is_err(), "skep {line} must fail");
     }
     assert_eq!(operator.json("user list").as_array().map(Vec::len), Some(3), "no user was added");
@@ -133,6 +155,8 @@ async fn links(operator: &Operator, visitor: &Client) {
     assert_eq!(status, Ok(StatusCode::NOT_FOUND), "the link was deleted");
     let download = format!("{}/download", text(&operator.json(create)["LinkUrl"]));
     operator.create_user("carla");
+    operator.refuses("user delete ana", "a.txt");
+    operator.refuses("user delete ana", "skep user hand-over ana --heir");
     operator.shows("user hand-over ana --heir carla --dry-run", &["stops working", "a.txt"]);
     for (line, status) in [
         ("user hand-over ana --heir carla --keep-links", StatusCode::OK),
@@ -159,7 +183,9 @@ async fn a_lock_out_is_undone(operator: &Operator) {
     operator.run(&format!("policy put {}", file.display()));
     assert!(operator.0.client(0).token().await.is_err(), "the administrator is locked out");
     operator.shows("policy show oidc-actions-policies", &["deny", "login"]);
-    operator.run("policy reset oidc-actions-policies");
+    operator.refuses("policy delete missing", "no such policy group");
+    let show = "policy show oidc-actions-policies";
+    operator.confirm("policy reset oidc-actions-policies", show, "what they deny");
     operator.0.client(0).token().await.expect("the administrator signs in again");
 }
 
@@ -181,6 +207,8 @@ async fn the_audit_names_the_operator(operator: &Operator, bob: &Client) {
     operator.run(&format!("audit export {} +Action:create-link", file.display()));
     let mode = std::os::unix::fs::MetadataExt::mode(&file.metadata().expect("it exists"));
     assert_eq!(mode & 0o777, 0o600, "only its owner reads the export");
+    let again = operator.try_run(&format!("audit export {}", file.display()));
+    assert!(again.is_err_and(|refusal| refusal.contains("new file")), "nothing is overwritten");
     let exported = std::fs::read_to_string(file).expect("the export was written");
     assert_eq!(exported.lines().count(), 3, "a heading and two links:\n{exported}");
 }

@@ -45,8 +45,17 @@ impl RestTarget {
         Self { patience: Some(patience), ..self.clone() }
     }
 
+    /// Fails with the refusal that `DELETE` would get at this path. It changes nothing.
+    pub(crate) fn check_deletion(&self, path: &str) -> Result<(), CliError> {
+        self.expecting(405, &format!("REHEARSE {path}"), &json!({})).map(drop)
+    }
+
     /// Makes a call, such as `POST /a/user`, and returns the body of a successful answer.
     pub(crate) fn fetch(&self, call: &str, body: &Value) -> Result<Bytes, CliError> {
+        self.expecting(200, call, body)
+    }
+
+    fn expecting(&self, status: u32, call: &str, body: &Value) -> Result<Bytes, CliError> {
         let (method, path) = call.split_once(' ').expect("a call is a method and a path");
         let request = CallRestRequest {
             method: method.to_owned(),
@@ -58,7 +67,7 @@ impl RestTarget {
             let patience = self.patience.unwrap_or(CALL_TIMEOUT);
             admin.call_with_timeout(patience, async |calls| calls.call_rest(request).await).await
         })?;
-        if reply.status == 200 {
+        if reply.status == status {
             return Ok(reply.body);
         }
         let error: Value = serde_json::from_slice(&reply.body).unwrap_or_default();

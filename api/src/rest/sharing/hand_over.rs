@@ -116,6 +116,9 @@ pub(crate) async fn before_deletion(
     login: &str,
     uri: &Uri,
 ) -> Result<Option<HandedOver>, Failure> {
+    if caller.context().is_rehearsal() {
+        return Ok(None);
+    }
     let choice = Choice::of(uri)?;
     if choice.heir.is_none() && choice.shares.is_none() {
         return refuse_owner(caller, login).map(|()| None);

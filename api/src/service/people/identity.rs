@@ -205,7 +205,7 @@ impl Service {
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let user = by_login(view, login)?;
-        if user.id.as_ref() == proof.who().identity().user.0 {
+        if user.id.as_ref() == proof.who().identity().user.0 && !proof.who().is_operator() {
             return Err(Failure::new(
                 ErrorCode::Forbidden,
                 "you cannot delete the account you are signed in with",

@@ -7,6 +7,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
 
+use crate::cli::consent::{Consent, unconfirmed};
 use crate::cli::errors::CliError;
 use crate::cli::output;
 use crate::cli::rest::{RestTarget, items};
@@ -20,7 +21,7 @@ others.
 
 Examples:
   skep datasource spread-homes personal --dry-run --config skep.toml
-  skep datasource spread-homes personal --user ana --config skep.toml";
+  skep datasource spread-homes personal --user ana --yes --config skep.toml";
 
 const WHAT_ENDS: &str = "\
 a moved home keeps its versions, recycle bins, shares, comments and denials. Its time travel, undo,
@@ -70,16 +71,15 @@ pub(in crate::cli) struct SpreadHomesArguments {
     /// Also moves the homes whose desktops could lose unsent edits.
     #[arg(long)]
     force: bool,
-    /// Lists the moves and what they end, and changes nothing.
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 pub(in crate::cli) fn run(arguments: &SpreadHomesArguments) -> Result<(), CliError> {
     let target = &arguments.target;
     let mut tried = BTreeSet::new();
     let mut plan = settled_plan(arguments, &tried)?;
-    if arguments.dry_run {
+    if arguments.consent.dry_run {
         print_plan(target, &plan);
         return Ok(());
     }
@@ -87,6 +87,10 @@ pub(in crate::cli) fn run(arguments: &SpreadHomesArguments) -> Result<(), CliErr
     let mut failed = Vec::new();
     let mut skipped = BTreeMap::from_iter(skipped_in(&plan));
     if !items(&plan["Moves"]).is_empty() {
+        if !arguments.consent.yes {
+            let homes = format!("homes that would move: {}; --dry-run lists them", plan["Total"]);
+            return Err(unconfirmed(&format!("{homes}\n{WHAT_ENDS}")));
+        }
         output::note(WHAT_ENDS);
     }
     while !items(&plan["Moves"]).is_empty() {

@@ -223,6 +223,7 @@ fn loss(target: &TargetNode, slug: &str) -> Result<String, CliError> {
     if !all(target)?.iter().any(|workspace| workspace.slug == slug) {
         return Err(CliError::not_found(format!("there is no workspace {slug}")));
     }
+    RestTarget::of(target.clone()).check_deletion(&format!("/a/workspace/{slug}"))?;
     Ok(format!(
         "deleting workspace {slug} would end its grants, and every cell and public link that was \
          made from it, even if it is created again; its files would stay in the datasource"

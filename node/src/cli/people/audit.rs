@@ -2,7 +2,7 @@
 
 use std::fs::{OpenOptions, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{FileTypeExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
@@ -70,7 +70,7 @@ enum AuditCommand {
     },
     /// Writes matching lines to a file, up to 60 MiB.
     Export {
-        /// The file to write. It is a workbook if its name ends in .xlsx, and otherwise CSV.
+        /// A new or empty file. It is a workbook if its name ends in .xlsx, and otherwise CSV.
         file: PathBuf,
         #[command(flatten)]
         selection: AuditSelection,
@@ -109,9 +109,13 @@ pub(in crate::cli) fn run(arguments: &AuditArguments) -> Result<(), CliError> {
 
 /// Writes a file that only its owner can read. The path may also be a pipe, such as `/dev/stdout`.
 fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut file =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(MODE_SECRET).open(path)?;
-    if file.metadata()?.is_file() {
+    let mut file = OpenOptions::new().append(true).create(true).mode(MODE_SECRET).open(path)?;
+    let found = file.metadata()?;
+    if (found.is_file() && found.len() > 0) || found.file_type().is_block_device() {
+        let why = "it holds data, and nothing is ever overwritten; name a new file";
+        return Err(io::Error::other(why));
+    }
+    if found.is_file() {
         // The file may have existed. Some file systems have no modes.
         let _best_effort = file.set_permissions(Permissions::from_mode(MODE_SECRET));
     }

@@ -19,11 +19,32 @@ const COLUMNS: [Column; 5] = [
 
 /// Describes what the deletion of a user would end.
 pub(in crate::cli) fn loss(target: &RestTarget, login: &str) -> Result<String, CliError> {
-    target.get(&format!("/a/user/{}", encoded(login)))?;
+    let path = format!("/a/user/{}", encoded(login));
+    target.get(&path)?;
+    target.check_deletion(&path).map_err(|refusal| with_shares(target, login, refusal))?;
     Ok(format!(
         "deleting user {login} would end their grants, memberships, tokens and keys for S3, and \
          leave their personal files without an owner; `skep user change {login} --disabled true` \
          only locks them out"
+    ))
+}
+
+/// Adds the user's shares to a refusal, with the commands that take them away.
+fn with_shares(target: &RestTarget, login: &str, refusal: CliError) -> CliError {
+    if !refusal.is_failed_operation() {
+        return refusal;
+    }
+    let path = format!("/a/skep/user/{}/hand-over?shares=end", encoded(login));
+    let preview = target.get(&path).unwrap_or_default();
+    let owned = items(&preview["Ended"]).iter().filter(|share| share["Owner"] == login);
+    let owned: Vec<_> = owned.map(super::hand_over::named).collect();
+    if owned.is_empty() {
+        return refusal;
+    }
+    refusal.with_detail(&format!(
+        "{login} owns:\n{}\nrun `skep user hand-over {login} --heir LOGIN`, or `skep user \
+         hand-over {login} --end`, and then this command again",
+        owned.join("\n")
     ))
 }
 
@@ -34,7 +55,7 @@ pub(in crate::cli) fn delete(target: &RestTarget, login: &str) -> Result<(), Cli
     let request = DeleteUserRequest { login: login.to_owned() };
     target.node.with_admin(async |admin| {
         admin.ask(async |calls| calls.delete_user(request).await).await
-    })?;
+    }).map_err(|refusal| with_shares(target, login, refusal))?;
     let mut answer = target.get(&format!("{HOMES}?user={id}")).unwrap_or_else(|_unread| json!({}));
     let rest = match answer.get("Homes").map(items) {
         Some([]) => format!("no personal files remain under their id {id}"),

@@ -87,9 +87,10 @@ pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
         }
         GroupCommand::Delete { group: NamedGroup { target, path }, consent } => {
             let names: Vec<_> = path.split('/').map(encoded).collect();
-            let call = format!("DELETE /a/user{}/", names.join("/"));
+            let route = format!("/a/user{}/", names.join("/"));
+            let call = format!("DELETE {route}");
             let loss = || {
-                id_of(target, path)?;
+                target.check_deletion(&route)?;
                 Ok(format!("deleting group {path} would end its grants and its places in cells"))
             };
             let done = format!("deleted group {path}");

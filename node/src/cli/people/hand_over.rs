@@ -79,7 +79,7 @@ fn with_reason(share: &Value) -> String {
     format!("{}: {}", named(share), text(&share["Why"]))
 }
 
-fn named(share: &Value) -> String {
+pub(super) fn named(share: &Value) -> String {
     let [kind, label, id] = ["Kind", "Label", "Uuid"].map(|field| text(&share[field]));
     format!("{kind} \"{label}\" ({id})")
 }

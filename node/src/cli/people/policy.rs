@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use skep_convert::text::decode_file;
 
+use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::rest::{RestTarget, encoded, items};
 use crate::cli::table;
@@ -19,7 +20,7 @@ administrators out.
 Examples:
   skep policy show oidc-actions-policies --json --config skep.toml > rules.json
   skep policy put rules.json --config skep.toml
-  skep policy reset oidc-actions-policies --config skep.toml";
+  skep policy reset oidc-actions-policies --yes --config skep.toml";
 
 const COLUMNS: [Column; 5] = [
     ("id", "/Uuid", text),
@@ -68,7 +69,12 @@ enum PolicyCommand {
     },
     /// Restores the default rules of a built-in group, or deletes any other group.
     #[command(visible_alias = "delete")]
-    Reset(NamedPolicyGroup),
+    Reset {
+        #[command(flatten)]
+        named: NamedPolicyGroup,
+        #[command(flatten)]
+        consent: Consent,
+    },
 }
 
 pub(in crate::cli) fn run(arguments: &PolicyArguments) -> Result<(), CliError> {
@@ -90,9 +96,19 @@ pub(in crate::cli) fn run(arguments: &PolicyArguments) -> Result<(), CliError> {
             let stored = target.call("PUT /a/policy", &group)?;
             target.report(&stored, &format!("stored policy group {}", text(&stored["Uuid"])));
         }
-        PolicyCommand::Reset(NamedPolicyGroup { target, group }) => {
-            let call = format!("DELETE /a/policy/{}", encoded(group));
-            target.change(&call, &json!({}), &format!("removed the custom rules of {group}"))?;
+        PolicyCommand::Reset { named: NamedPolicyGroup { target, group }, consent } => {
+            let route = format!("/a/policy/{}", encoded(group));
+            let loss = || {
+                target.check_deletion(&route)?;
+                Ok(format!(
+                    "removing the custom rules of {group} would allow what they deny, such as \
+                     reading files, and end what they allow; `skep policy show {group} --json` \
+                     prints a copy to keep"
+                ))
+            };
+            let done = format!("removed the custom rules of {group}");
+            let change = || target.change(&format!("DELETE {route}"), &json!({}), &done);
+            consent.ask(target, loss, change)?;
         }
     }
     Ok(())

@@ -198,10 +198,12 @@ impl RoleKind {
             MembersCommand::Add(member) => self.change_member(member, MemberChange::Add)?,
             MembersCommand::Remove(member) => self.change_member(member, MemberChange::Remove)?,
             MembersCommand::Delete { role: NamedRole { target, name }, consent } => {
-                let call = format!("DELETE /a/role/{}", self.id_of(target, name)?);
+                let route = format!("/a/role/{}", self.id_of(target, name)?);
+                let call = format!("DELETE {route}");
                 let loss = format!("deleting {noun} {name} would end its grants and memberships");
                 let done = format!("deleted {noun} {name}");
-                consent.ask(target, || Ok(loss), || target.change(&call, &json!({}), &done))?;
+                let checked = || target.check_deletion(&route).map(|()| loss);
+                consent.ask(target, checked, || target.change(&call, &json!({}), &done))?;
             }
         }
         Ok(())
