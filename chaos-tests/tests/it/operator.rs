@@ -196,6 +196,7 @@ async fn a_removed_node_remembers_it_without_a_peer() {
     wait_for_removal(&cluster.client(1)).await;
     cluster.kill(0);
     cluster.stop(1).await;
+    cluster.set_environment(&[("SKEP_API_METRICS_PUBLIC", "true")]);
     cluster.start_unready(1);
     let client = cluster.client(1);
     let remembered = tokio::time::timeout(Duration::from_secs(20), wait_for_removal(&client));

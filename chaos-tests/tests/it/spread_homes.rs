@@ -11,7 +11,8 @@ use skep_chaos_tests::wait::wait_for;
 use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(180);
-const SPREAD: [&str; 7] = ["datasource", "spread-homes", "personal", "--user", "admin", "--again", "--yes"];
+const SPREAD: [&str; 7] =
+    ["datasource", "spread-homes", "personal", "--user", "admin", "--again", "--yes"];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_home_is_whole_after_a_death_at_each_step_of_its_move() {

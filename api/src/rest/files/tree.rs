@@ -23,9 +23,9 @@ use crate::rest::messages::{
     NodesCollection, RestoreNodesRequest, RestoreNodesResponse, SentNode, TreeNode,
 };
 use crate::service::content::PutRequest;
-use crate::service::files::batch_memory::BatchSize;
 use crate::service::content::extras::PutExtras;
 use crate::service::files::batch::Step;
+use crate::service::files::batch_memory::BatchSize;
 use crate::service::files::tree::{DeleteRequest, FolderRequest, StatRequest, same_entry};
 use crate::service::jobs::{JobKind, job_name};
 use crate::service::paths::by_id::place_of_text;
@@ -226,18 +226,14 @@ async fn create_in_one_batch(
     }
     memory.keep_until_applied(caller.service(), places[0].datasource());
     let context = caller.context().clone().waiting(size.wait());
-    let entries = Box::pin(caller.service().batch(steps, &context))
-        .await
-        .map_err(|failure| {
-            match failure.code {
-                // The only precondition in this batch is that each name is free, so this error
-                // means that a name is taken.
-                ErrorCode::PreconditionFailed => {
-                    Failure { code: ErrorCode::AlreadyExists, ..failure }
-                }
-                _ => failure,
-            }
-        })?;
+    let entries = Box::pin(caller.service().batch(steps, &context)).await.map_err(|failure| {
+        match failure.code {
+            // The only precondition in this batch is that each name is free, so this error
+            // means that a name is taken.
+            ErrorCode::PreconditionFailed => Failure { code: ErrorCode::AlreadyExists, ..failure },
+            _ => failure,
+        }
+    })?;
     Ok(Some(entry_nodes(entries.iter().zip(&places), true)))
 }
 

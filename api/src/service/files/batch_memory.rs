@@ -86,11 +86,14 @@ impl BatchPermit {
 
 impl Drop for BatchPermit {
     fn drop(&mut self) {
-        if let (Some(memory), Some((service, datasource))) = (self.memory.take(), self.target.take()) {
+        if let (Some(memory), Some((service, datasource))) =
+            (self.memory.take(), self.target.take())
+        {
             tokio::spawn(async move {
                 let read = Query { what: Some(query::What::Totals(TotalsQuery {})), reach: None };
                 let deadline = Instant::now() + limits::BATCH_MEMORY_WAIT;
-                let _or_given_up = service.metadata().query(datasource.into(), read, deadline).await;
+                let _or_given_up =
+                    service.metadata().query(datasource.into(), read, deadline).await;
                 drop(memory);
             });
         }

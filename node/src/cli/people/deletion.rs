@@ -53,9 +53,10 @@ pub(in crate::cli) fn delete(target: &RestTarget, login: &str) -> Result<(), Cli
     let user = target.get(&format!("/a/user/{}", encoded(login))).unwrap_or_default();
     let id = text(&user["Uuid"]);
     let request = DeleteUserRequest { login: login.to_owned() };
-    target.node.with_admin(async |admin| {
-        admin.ask(async |calls| calls.delete_user(request).await).await
-    }).map_err(|refusal| with_shares(target, login, refusal))?;
+    target
+        .node
+        .with_admin(async |admin| admin.ask(async |calls| calls.delete_user(request).await).await)
+        .map_err(|refusal| with_shares(target, login, refusal))?;
     let mut answer = target.get(&format!("{HOMES}?user={id}")).unwrap_or_else(|_unread| json!({}));
     let rest = match answer.get("Homes").map(items) {
         Some([]) => format!("no personal files remain under their id {id}"),
