@@ -22,7 +22,7 @@ use crate::request::context::RequestContext;
 
 type PendingResponse = BoxFuture<'static, Response>;
 
-/// Like axum's [`Router`], for the handlers that [`get`], [`post`] and their siblings wrap.
+/// Like axum's [`Router`], for the handlers that [`get`], [`post`] and [`on`] wrap.
 #[derive(Default)]
 pub(crate) struct RouteTable(Router<App>);
 
@@ -49,44 +49,48 @@ impl From<RouteTable> for Router<App> {
 /// The handlers of one path.
 pub(crate) struct Methods(MethodRouter<App>);
 
+/// Serves one method with a handler.
+pub(crate) fn on<H, Arguments, Via>(method: MethodFilter, handler: H) -> Methods
+where
+    H: Handler<Arguments, Future: Future<Output: IntoResponse> + Send + 'static>,
+    Arguments: FromRequest<App, Via> + Send + 'static,
+    Via: 'static,
+{
+    let start = Arc::new(move |arguments: Arguments| handler.start(arguments));
+    Methods(axum::routing::on::<Endpoint, (), App>(method, Endpoint::new::<Arguments, Via>(start)))
+}
+
+/// Serves `GET` with a handler.
+pub(crate) fn get<H, Arguments, Via>(handler: H) -> Methods
+where
+    H: Handler<Arguments, Future: Future<Output: IntoResponse> + Send + 'static>,
+    Arguments: FromRequest<App, Via> + Send + 'static,
+    Via: 'static,
+{
+    on(MethodFilter::GET, handler)
+}
+
+/// Serves `POST` with a handler.
+pub(crate) fn post<H, Arguments, Via>(handler: H) -> Methods
+where
+    H: Handler<Arguments, Future: Future<Output: IntoResponse> + Send + 'static>,
+    Arguments: FromRequest<App, Via> + Send + 'static,
+    Via: 'static,
+{
+    on(MethodFilter::POST, handler)
+}
+
 impl Methods {
-    fn on(self, method: MethodFilter, endpoint: Endpoint) -> Self {
-        Self(self.0.on::<Endpoint, ()>(method, endpoint))
+    /// Also serves `POST`.
+    pub(crate) fn post<H, Arguments, Via>(self, handler: H) -> Self
+    where
+        H: Handler<Arguments, Future: Future<Output: IntoResponse> + Send + 'static>,
+        Arguments: FromRequest<App, Via> + Send + 'static,
+        Via: 'static,
+    {
+        Self(self.0.merge(post(handler).0))
     }
 }
-
-macro_rules! method {
-    ($name:ident, $filter:ident) => {
-        #[doc = concat!("Serves `", stringify!($filter), "` with a handler.")]
-        pub(crate) fn $name<H, Arguments, Via>(handler: H) -> Methods
-        where
-            H: Handler<Arguments, Future: Future<Output: IntoResponse> + Send + 'static>,
-            Arguments: FromRequest<App, Via> + Send + 'static,
-            Via: 'static,
-        {
-            Methods(MethodRouter::new()).$name(handler)
-        }
-
-        impl Methods {
-            #[doc = concat!("Also serves `", stringify!($filter), "`.")]
-            pub(crate) fn $name<H, Arguments, Via>(self, handler: H) -> Self
-            where
-                H: Handler<Arguments, Future: Future<Output: IntoResponse> + Send + 'static>,
-                Arguments: FromRequest<App, Via> + Send + 'static,
-                Via: 'static,
-            {
-                let start = Arc::new(move |arguments: Arguments| handler.start(arguments));
-                self.on(MethodFilter::$filter, Endpoint::new::<Arguments, Via>(start))
-            }
-        }
-    };
-}
-
-method!(get, GET);
-method!(post, POST);
-method!(put, PUT);
-method!(patch, PATCH);
-method!(delete, DELETE);
 
 /// A function whose `Arguments` are a tuple of axum's extractors.
 ///

@@ -41,7 +41,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/login", get(show).post(submit))
         // The former address, for bookmarks and scripts.
         .route("/web/login", get(show).post(submit))
-        .route("/login/step", post(submit).get(show))
+        .route("/login/step", get(show).post(submit))
         .route("/login/with/{name}", get(provider::begin).post(provider::begin_for_client))
         .route("/login/with/{name}/callback", get(provider::callback))
         .route("/login/forgot", get(reset::show_request).post(reset::request))

@@ -9,7 +9,6 @@ use crate::app::Caller;
 use crate::auth::rights::if_allowed;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
-use crate::exchange::route_table::{RouteTable, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
 use crate::service::activity::shown::{self, ActivityItem};
@@ -22,13 +21,6 @@ use crate::service::scan_turns::ScanKind;
 /// The events that can be watched.
 const CHANGE: &str = "change";
 const READ: &str = "read";
-
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/activity/stream", post(activity_stream))
-        .route("/activity/subscribe", post(subscribe))
-        .route("/activity/subscriptions", post(subscriptions))
-}
 
 /// A request for activities.
 #[derive(Default, Deserialize, ToSchema)]

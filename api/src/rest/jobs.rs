@@ -1,6 +1,6 @@
 //! `/a/jobs/user`: starts, lists and stops jobs.
 
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use skep_metadata::wire::meta::v1::{JobRecord, JobState};
@@ -9,7 +9,7 @@ use super::messages::{
     ControlJobRequest, ControlJobResponse, JobMessage, JobsCollection, ListJobsRequest,
     StartJobRequest, StartJobResponse, TaskMessage,
 };
-use crate::app::{App, Caller};
+use crate::app::Caller;
 use crate::auth::rights::{Action, Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
@@ -42,11 +42,7 @@ pub(crate) mod scheduler;
     ),
     responses((status = 200, body = StartJobResponse), (status = 404, body = RestError))
 )]
-pub(crate) async fn start(
-    State(_app): State<App>,
-    Path(name): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn start(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let message: StartJobRequest = request.json()?;
     let caller = request.caller().await?;
     super::files::tree::refuse_conditional_headers(&request)?;
@@ -135,7 +131,7 @@ async fn restore(caller: &Caller, parameters: &str) -> RestResult {
     operation_id = "list_jobs",
     responses((status = 200, body = JobsCollection))
 )]
-pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn list(request: RestRequest) -> RestResult {
     let message: ListJobsRequest = request.json()?;
     let caller = request.caller().await?;
     let records = if message.events_only || message.timers_only {
@@ -200,7 +196,7 @@ fn named(caller: &Caller, names: &[String]) -> Result<Vec<JobRecord>, Failure> {
     put, path = "/a/jobs/user", tag = "jobs", request_body = ControlJobRequest,
     responses((status = 200, body = ControlJobResponse), (status = 404, body = RestError))
 )]
-pub(crate) async fn control(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn control(request: RestRequest) -> RestResult {
     let message: ControlJobRequest = request.json()?;
     let caller = request.caller().await?;
     let bad_id = || {

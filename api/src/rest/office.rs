@@ -1,19 +1,10 @@
 //! `/a/skep/office`: sets up the office editor, and opens and creates documents.
 
 use crate::exchange::rest_error::RestError;
-use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::office::blank::{self, BlankCreated, BlankRequest};
 use crate::office::opening::{self, OfficeForm, OfficeOpenRequest};
 use crate::office::settings::{self, OfficeReport, OfficeSetup};
-
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/skep/office", get(show).put(enable).delete(disable))
-        .route("/skep/office/test", post(test))
-        .route("/skep/office/open", post(open))
-        .route("/skep/office/new", post(create))
-}
 
 /// Returns the settings of office editing.
 #[utoipa::path(

@@ -6,10 +6,8 @@ use serde::Serialize;
 use skep_metadata::state::people::is_internal;
 use utoipa::ToSchema;
 
-use super::files::{deletion, downloads, listing, nodes, uploads};
 use super::people::duty_name::DutyName;
 use crate::auth::duties;
-use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::office::settings::OfficeFormats;
 use crate::service::language::Language;
@@ -26,41 +24,6 @@ pub(crate) mod organisation;
 pub(crate) mod selection;
 pub(crate) mod signed;
 pub(crate) mod text;
-
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/skep/start", get(start))
-        .route(
-            "/skep/organisation",
-            get(organisation::get_organisation).put(organisation::put_organisation),
-        )
-        .route("/skep/bins", get(bins::list_bins))
-        .route("/skep/buckets", get(buckets::list_buckets))
-        .route("/skep/path/{uuid}", get(item_path::item_path))
-        .route("/skep/list/{*path}", get(listing::list))
-        .route("/skep/recent/{*path}", get(listing::recent))
-        .route("/skep/usage/{*path}", get(listing::usage))
-        .route("/skep/public/{*path}", get(exposure::get_exposure))
-        .route("/skep/content", get(signed::content).post(signed::sign))
-        .route("/skep/content/selection", post(selection::download))
-        .route("/skep/merge/check", post(merge::check_merge))
-        .route("/skep/merge/version", post(merge::merge_version))
-        .route("/skep/text", post(text::read))
-        .route("/skep/text/encode", post(text::encode))
-        .route(
-            "/skep/files/{*path}",
-            get(downloads::get_file).put(uploads::put_whole).delete(deletion::delete_file),
-        )
-        .route("/skep/nodes/{*path}", get(nodes::list))
-        .route("/skep/uploads", post(uploads::open))
-        .route(
-            "/skep/uploads/{id}/{*path}",
-            get(uploads::status)
-                .put(uploads::put_part)
-                .post(uploads::commit)
-                .delete(uploads::abort),
-        )
-}
 
 /// The caller, their workspaces and the cluster's addresses.
 #[derive(Debug, Serialize, ToSchema)]

@@ -18,31 +18,8 @@ use skep_placement::ids::RecordId;
 
 use super::files::namespaces::policy_of;
 use super::messages::PolicyMessage;
-use super::users;
 use crate::error_code::Failure;
-use crate::exchange::route_table::{RouteTable, get, post, put};
 use crate::service::people::malformed;
-
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/user", post(search::search_users))
-        .route(
-            "/user/{*login}",
-            get(accounts::get_user).put(accounts::put_user).delete(users::delete),
-        )
-        .route("/user/roles/{login}", put(accounts::put_user_roles))
-        .route("/skep/user/{login}/summary", get(summary::summary))
-        .route(
-            "/skep/user/{login}/sync-layout",
-            get(sync_layout::get_sync_layout).put(sync_layout::put_sync_layout),
-        )
-        .route("/skep/people/check-import", post(import::check_import))
-        .route("/role", post(search::search_roles))
-        .route("/role/{uuid}", get(roles::get_role).put(roles::put_role).delete(roles::delete_role))
-        .route("/skep/team/{uuid}/members", get(contacts::team_members).patch(roles::change_team))
-        .route("/skep/contacts", get(contacts::list_contacts))
-        .route("/graph/relation/{user}", get(contacts::relation))
-}
 
 /// Returns the policy rows (access rules) that are in force for an object.
 pub(crate) fn policies_json(resource: &str, object: &Visibility) -> Vec<PolicyMessage> {

@@ -10,21 +10,7 @@ mod references;
 use crate::app::Caller;
 use crate::auth::duties::oversee;
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::route_table::{RouteTable, delete, get, post};
 use crate::exchange::wire::RestRequest;
-
-pub(super) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/policy", post(policies::list_policy_groups).put(policies::put_policy_group))
-        .route("/policy/{uuid}", delete(policies::delete_policy_group))
-        .route("/skep/policy/try", post(policies::try_policy_group))
-        .route("/log/audit", post(audit::search_audit))
-        .route("/log/audit/export", post(audit::export_audit))
-        .route("/log/audit/chartdata", post(chart::chart_audit))
-        .route("/skep/audit/archive", get(audit::audit_archive).put(audit::put_audit_archive))
-        .route("/skep/audit/count", post(audit::count_audit))
-        .route("/skep/audit/settings", get(audit::audit_settings).put(audit::put_audit_settings))
-}
 
 /// Authenticates an administrator, before the body is parsed.
 async fn administrator(request: &RestRequest) -> Result<Caller, Failure> {

@@ -1,86 +1,34 @@
 //! `/a/share` and `/a/skep/share`: cells (folders shared with other users) and public links.
 
-mod archive;
+pub(crate) mod archive;
 mod cards;
-mod cells;
+pub(crate) mod cells;
 mod covering;
 pub(crate) mod hand_over;
 pub(crate) mod links;
 mod messages;
 pub(crate) mod ownerless_homes;
 mod public_buckets;
-mod report;
-mod resources;
-mod resuming;
-mod rules;
+pub(crate) mod report;
+pub(crate) mod resources;
+pub(crate) mod resuming;
+pub(crate) mod rules;
 
 use axum::response::Response;
 use http::HeaderMap;
 use http::header::{ETAG, IF_MATCH};
 use skep_metadata::wire::meta::v1::{ResourcePolicy, WorkspaceScope};
-use utoipa::OpenApi;
 
 use super::messages::{DoneResponse, PolicyMessage, SentNode};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::as_issued;
-use crate::exchange::route_table::{RouteTable, get, patch, post, put};
 use crate::exchange::wire::{RestResult, answer};
 use crate::limits;
 use crate::rest::people::policies_of;
 use crate::service::revision::{check_fixed, check_revision};
 use crate::service::sharing::roots::Selected;
 use crate::service::sharing::{Share, check_texts, reread, viewer};
-
-#[derive(OpenApi)]
-#[openapi(paths(
-    cells::put_cell,
-    cells::get_cell,
-    cells::delete_cell,
-    cells::change_cell_members,
-    cells::leave_cell,
-    cells::try_cell,
-    links::put_link,
-    links::get_link,
-    links::delete_link,
-    links::link_qr_code,
-    report::report_shares,
-    report::export_shares,
-    resources::list_shares,
-    resources::put_share_policies,
-    resuming::resume_share,
-    rules::get_sharing_rules,
-    rules::put_sharing_rules,
-    hand_over::hand_over,
-    hand_over::preview_hand_over,
-    ownerless_homes::list_ownerless_homes,
-    archive::get_archive,
-))]
-pub(crate) struct SharingApi;
-
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/share/cell", put(cells::put_cell))
-        .route("/share/cell/{uuid}", get(cells::get_cell).delete(cells::delete_cell))
-        .route("/share/link", put(links::put_link))
-        .route("/share/link/{uuid}", get(links::get_link).delete(links::delete_link))
-        .route("/share/policies", put(resources::put_share_policies))
-        .route("/share/resources", post(resources::list_shares))
-        .route("/skep/share/cell/{uuid}/members", patch(cells::change_cell_members))
-        .route("/skep/share/cell/{uuid}/leave", post(cells::leave_cell))
-        .route("/skep/share/link/{uuid}/qr", get(links::link_qr_code))
-        .route("/skep/share/report", post(report::report_shares))
-        .route("/skep/share/report/export", post(report::export_shares))
-        .route("/skep/share/resume", post(resuming::resume_share))
-        .route("/skep/share/try", post(cells::try_cell))
-        .route("/skep/share/rules", get(rules::get_sharing_rules).put(rules::put_sharing_rules))
-        .route(
-            "/skep/user/{login}/hand-over",
-            get(hand_over::preview_hand_over).post(hand_over::hand_over),
-        )
-        .route("/skep/ownerless-homes", get(ownerless_homes::list_ownerless_homes))
-        .route("/skep/archive", get(archive::get_archive))
-}
 
 /// Returns the share that a PUT changes, or `None` if it creates one. Honours `If-Match`.
 async fn share_to_change(

@@ -26,7 +26,7 @@ use crate::service::sign_in::sessions::TokenRequest;
     operation_id = "create_token",
     responses((status = 200, body = PersonalTokenResponse), (status = 401, body = RestError))
 )]
-pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn create(request: RestRequest) -> RestResult {
     let message: PersonalTokenRequest = request.exact_json()?;
     let caller = request.caller().await?;
     let wanted = token_request(&message, &caller)?;
@@ -67,7 +67,7 @@ pub(crate) struct KeyPairResponse {
     post, path = "/a/auth/token/s3", tag = "tokens", request_body = PersonalTokenRequest,
     responses((status = 200, body = KeyPairResponse), (status = 401, body = RestError))
 )]
-pub(crate) async fn create_key_pair(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn create_key_pair(request: RestRequest) -> RestResult {
     let message: PersonalTokenRequest = request.exact_json()?;
     let caller = request.caller().await?;
     let (service, view, context) = (caller.service(), caller.view(), caller.context());
@@ -102,7 +102,7 @@ pub(crate) async fn impersonate(app: State<App>, request: RestRequest) -> RestRe
     operation_id = "list_tokens",
     responses((status = 200, body = TokensResponse))
 )]
-pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn list(request: RestRequest) -> RestResult {
     let message: TokensRequest = request.json()?;
     let caller = request.caller().await?;
     let own = message.by_user.is_empty() || message.by_user == caller.login();
@@ -150,7 +150,7 @@ pub(crate) async fn delete(
     delete, path = "/a/auth/tokens", tag = "tokens", operation_id = "delete_own_tokens",
     responses((status = 200, body = DoneResponse))
 )]
-pub(crate) async fn delete_all(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn delete_all(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.own()?;
     check_parameters(request.uri.query(), &[])?;

@@ -97,7 +97,7 @@ pub(crate) async fn delete(
     put, path = "/a/skep/grant", tag = "users", request_body = GrantRequest,
     responses((status = 200, body = DoneResponse), (status = 403, body = RestError))
 )]
-pub(crate) async fn grant(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn grant(request: RestRequest) -> RestResult {
     let message: GrantRequest = request.exact_json()?;
     let caller = request.caller().await?;
     let permission = match message.permission.as_str() {

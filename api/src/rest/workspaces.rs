@@ -145,7 +145,7 @@ pub(crate) struct PutWorkspaceRequest {
     operation_id = "list_workspaces",
     responses((status = 200, body = WorkspacesResponse), (status = 401, body = RestError))
 )]
-pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn list(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let (service, view) = (caller.service(), caller.view());
     let search: WorkspaceSearch = request.small_json(limits::PEOPLE_SEARCH_BYTES)?;
@@ -210,11 +210,7 @@ pub(crate) async fn user_state(request: RestRequest) -> RestResult {
         (status = 403, body = RestError)
     )
 )]
-pub(crate) async fn put(
-    State(_app): State<App>,
-    Path(slug): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn put(Path(slug): Path<String>, request: RestRequest) -> RestResult {
     let sent: PutWorkspaceRequest = request.exact_json()?;
     let caller = request.caller().await?;
     let (service, context) = (caller.service(), caller.context());

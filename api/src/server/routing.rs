@@ -48,7 +48,7 @@ impl Routes {
             .route_layer(from_fn_with_state(app.clone(), pages::language::negotiate));
         let others: Router = Router::new()
             .nest(REST_PREFIX, with_rest_errors(Router::new()))
-            .nest("/n", with_rest_errors(rest::files::versions::routes().into()))
+            .nest("/n", with_rest_errors(rest::calls::below_n().into()))
             .merge(dav::routes())
             .merge(sync::routes())
             .merge(wopi::routes())
@@ -59,7 +59,7 @@ impl Routes {
             .merge(openapi::routes())
             .fallback(web::unknown)
             .with_state(app.clone());
-        let rest = with_rest_errors(rest::routes().into()).with_state(app.clone());
+        let rest = with_rest_errors(rest::calls::below_a().into()).with_state(app.clone());
         Self { app, rest, matcher: others.clone().layer(from_fn(report_match)), others }
     }
 

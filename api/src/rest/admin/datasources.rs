@@ -141,11 +141,7 @@ pub(crate) async fn get(
         (status = 404, body = RestError)
     )
 )]
-pub(crate) async fn change(
-    State(_app): State<App>,
-    Path(name): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn change(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let sent: ChangeRequest = request.json()?;
     let caller = request.caller().await?;
     let proof = caller.administer()?;

@@ -3,22 +3,12 @@
 use axum::extract::Path;
 
 use crate::exchange::rest_error::RestError;
-use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::DoneResponse;
 use crate::rest::sign_in::done;
 use crate::scanning::administration::{
     self, ScanSettings, ScanStatus, ScannerTest, ScannerVersion,
 };
-
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/skep/scan", get(settings).put(change))
-        .route("/skep/scan/test", post(test))
-        .route("/skep/scan/status", get(status))
-        .route("/skep/scan/again", post(again))
-        .route("/skep/scan/release/{id}", post(release))
-}
 
 /// Returns the settings of virus scanning, for administrators.
 #[utoipa::path(

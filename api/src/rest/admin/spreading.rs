@@ -1,15 +1,8 @@
 //! `/a/skep/spread`: moves existing homes between the parts of a datasource, for administrators.
 
 use crate::exchange::rest_error::RestError;
-use crate::exchange::route_table::{RouteTable, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::spreading::{self, HomeMoveRequest, HomeMoveState, SpreadPlan, SpreadRequest};
-
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/skep/spread/plan", post(plan))
-        .route("/skep/spread/move", post(move_home))
-}
 
 /// Lists the homes that must move to make the parts of a datasource equal, for administrators.
 #[utoipa::path(

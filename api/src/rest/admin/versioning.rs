@@ -182,11 +182,7 @@ pub(crate) async fn get(
         (status = 403, body = RestError)
     )
 )]
-pub(crate) async fn put(
-    State(_app): State<App>,
-    Path(uuid): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn put(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let sent: VersioningPolicyMessage = request.json()?;
     let caller = request.caller().await?;
     if !sent.uuid.is_empty() && sent.uuid != uuid {
@@ -241,11 +237,7 @@ pub(crate) async fn delete(
         (status = 404, body = RestError)
     )
 )]
-pub(crate) async fn preview(
-    State(_app): State<App>,
-    Path(uuid): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn preview(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let sent: PreviewRequest = request.json()?;
     let caller = request.caller().await?;
     let proof = caller.administer()?;

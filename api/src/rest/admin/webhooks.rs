@@ -3,17 +3,9 @@
 use axum::extract::Path;
 
 use crate::exchange::rest_error::RestError;
-use crate::exchange::route_table::{RouteTable, delete, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::DoneResponse;
 use crate::webhooks::{self, NewWebhook, WebhookList, WebhookSummary, WebhookTest};
-
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/skep/webhooks", get(list).post(create))
-        .route("/skep/webhooks/{id}", delete(remove))
-        .route("/skep/webhooks/{id}/test", post(test))
-}
 
 /// Lists the webhooks, each with its lag and its last error.
 #[utoipa::path(

@@ -1,13 +1,12 @@
 //! `/a/tree/batch`: applies many changes to one datasource atomically.
 
-use axum::extract::State;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::Precondition;
 use utoipa::ToSchema;
 
 use super::entry::entry_nodes;
-use crate::app::{App, Proofs};
+use crate::app::Proofs;
 use crate::auth::rights::{WriteContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
@@ -87,7 +86,7 @@ pub(crate) struct BatchResponse {
         (status = 412, body = RestError)
     )
 )]
-pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn batch(request: RestRequest) -> RestResult {
     let message: BatchRequest = request.json()?;
     let caller = request.caller().await?;
     check_step_count(message.operations.len())?;

@@ -7,7 +7,6 @@
 use std::collections::VecDeque;
 
 use axum::body::Body;
-use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::stream;
@@ -18,7 +17,7 @@ use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 use super::entry::{NodeFolder, root_node, version_node, workspace_node};
 use super::tree::{is_writable, stat_node};
 use super::versions::VersionWindow;
-use crate::app::{App, Caller};
+use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
@@ -79,7 +78,7 @@ enum OrderBy {
     operation_id = "list_nodes",
     responses((status = 200, body = BulkResponse), (status = 404, body = RestError))
 )]
-pub(crate) async fn bulk(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn bulk(request: RestRequest) -> RestResult {
     let message: BulkRequest = request.json()?;
     let caller = request.caller().await?;
     if message.node_paths.is_empty() || message.node_paths.len() > limits::PATHS_PER_REQUEST {

@@ -51,7 +51,7 @@ pub(crate) async fn list(
         (status = 403, body = RestError)
     )
 )]
-pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn update(request: RestRequest) -> RestResult {
     let message: UpdateNamespacesRequest = request.exact_json()?;
     let caller = request.caller().await?;
     if message.namespaces.is_empty() || message.namespaces.len() > limits::PATHS_PER_REQUEST {
@@ -107,11 +107,7 @@ pub(crate) async fn tags(
     params(("Namespace" = String, Path, description = "a namespace of tags")),
     responses((status = 200, body = TagsChangedResponse), (status = 403, body = RestError))
 )]
-pub(crate) async fn add_tag(
-    State(_app): State<App>,
-    Path(name): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn add_tag(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let message: PutTagRequest = request.json()?;
     let caller = request.caller().await?;
     caller

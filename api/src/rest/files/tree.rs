@@ -131,7 +131,7 @@ pub(crate) fn is_writable(caller: &Caller, place: &Place) -> bool {
     operation_id = "create_nodes",
     responses((status = 200, body = NodesCollection), (status = 409, body = RestError))
 )]
-pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn create(request: RestRequest) -> RestResult {
     let message: CreateNodesRequest = request.json()?;
     let caller = request.caller().await?;
     if !message.template_uuid.is_empty() {
@@ -317,7 +317,7 @@ pub(in crate::rest) fn refuse_conditional_headers(request: &RestRequest) -> Resu
     operation_id = "delete_nodes",
     responses((status = 200, body = DeleteNodesResponse), (status = 404, body = RestError))
 )]
-pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn delete(request: RestRequest) -> RestResult {
     let message: DeleteNodesRequest = request.json()?;
     let caller = request.caller().await?;
     check_count(message.nodes.len())?;
@@ -371,7 +371,7 @@ fn after_items(failure: Failure, note: &str, done: usize) -> Failure {
         (status = 409, body = RestError)
     )
 )]
-pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn restore(request: RestRequest) -> RestResult {
     let message: RestoreNodesRequest = request.json()?;
     let caller = request.caller().await?;
     check_count(message.nodes.len())?;

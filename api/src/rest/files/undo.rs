@@ -5,19 +5,11 @@ use http::Uri;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
-use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::jobs::parse_job_name;
 use crate::undo::authors::{UndoAuthors, UndoAuthorsQuery};
 use crate::undo::report::UndoReport;
 use crate::undo::{self, UndoRequest};
-
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/skep/undo", post(start))
-        .route("/skep/undo/authors", get(authors))
-        .route("/skep/undo/{id}", get(show))
-}
 
 /// Starts the job that undoes what one person, credential or link has changed, or previews that.
 #[utoipa::path(

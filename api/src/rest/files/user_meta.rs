@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use skep_metadata::query::path_bytes;
 use skep_metadata::state::namespace::BOOKMARK;
 use skep_metadata::wire::meta::v1::{Entry, EntryMeta};
@@ -15,7 +15,7 @@ use skep_placement::ids::EntryId;
 
 use super::entry::entry_node;
 use super::tree::is_writable;
-use crate::app::{App, Caller};
+use crate::app::Caller;
 use crate::auth::rights::{ReadNamespace, ReadTree, WriteNamespace, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
@@ -57,7 +57,7 @@ struct NoteUpdate {
         (status = 423, body = RestError)
     )
 )]
-pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn update(request: RestRequest) -> RestResult {
     let message: UpdateUserMetaRequest = request.json()?;
     let caller = request.caller().await?;
     check_count("MetaDatas", message.meta_datas.len())?;
@@ -102,7 +102,7 @@ pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> Res
     post, path = "/a/user-meta/search", tag = "user-meta", request_body = SearchUserMetaRequest,
     responses((status = 200, body = UserMetaCollection), (status = 400, body = RestError))
 )]
-pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn search(request: RestRequest) -> RestResult {
     let message: SearchUserMetaRequest = request.json()?;
     let caller = request.caller().await?;
     let owner = message.resource_subject_owner.as_str();
@@ -147,7 +147,7 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
     post, path = "/a/user-meta/bookmarks", tag = "user-meta", request_body = BookmarksRequest,
     responses((status = 200, body = BulkResponse))
 )]
-pub(crate) async fn bookmarks(State(_app): State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn bookmarks(request: RestRequest) -> RestResult {
     let _message: BookmarksRequest = request.json()?;
     let caller = request.caller().await?;
     let mut size = caller.service().collected_size();
@@ -167,11 +167,7 @@ pub(crate) async fn bookmarks(State(_app): State<App>, request: RestRequest) -> 
     params(("NodePath" = String, Path, description = "slug/dir/file")),
     responses((status = 200, body = TreeNode), (status = 404, body = RestError))
 )]
-pub(crate) async fn get(
-    State(_app): State<App>,
-    Path(path): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn get(Path(path): Path<String>, request: RestRequest) -> RestResult {
     let message: MetaNamesRequest = request.json()?;
     let caller = request.caller().await?;
     let (place, mut entry) =
@@ -196,11 +192,7 @@ pub(crate) async fn get(
         (status = 404, body = RestError)
     )
 )]
-pub(crate) async fn set(
-    State(_app): State<App>,
-    Path(path): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn set(Path(path): Path<String>, request: RestRequest) -> RestResult {
     let message: MetaValuesRequest = request.json()?;
     check_count("Metadatas", message.metadatas.len())?;
     let changes = message
@@ -225,11 +217,7 @@ pub(crate) async fn set(
         (status = 404, body = RestError)
     )
 )]
-pub(crate) async fn delete(
-    State(_app): State<App>,
-    Path(path): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn delete(Path(path): Path<String>, request: RestRequest) -> RestResult {
     let message: MetaNamesRequest = request.json()?;
     check_count("Namespace", message.namespace.len())?;
     let changes = message.namespace.into_iter().map(|name| (name, String::new())).collect();

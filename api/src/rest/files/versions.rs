@@ -15,7 +15,6 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
 use crate::exchange::digest::hex;
 use crate::exchange::rest_error::RestError;
-use crate::exchange::route_table::{self, RouteTable, post};
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::limits;
 use crate::rest::messages::TreeNode;
@@ -99,13 +98,6 @@ pub(crate) struct VersionChangeResponse {
     pub node: TreeNode,
 }
 
-pub(crate) fn routes() -> RouteTable {
-    RouteTable::new()
-        .route("/node/{uuid}/versions", post(list))
-        .route("/node/{uuid}/versions/{version}", route_table::delete(delete).patch(describe))
-        .route("/node/{uuid}/versions/{version}/promote", post(promote))
-}
-
 /// Lists the versions of a file.
 #[utoipa::path(
     post, path = "/n/node/{Uuid}/versions", tag = "versions", request_body = VersionsRequest,
@@ -113,11 +105,7 @@ pub(crate) fn routes() -> RouteTable {
     params(("Uuid" = String, Path, description = "the file's id")),
     responses((status = 200, body = VersionsResponse), (status = 404, body = RestError))
 )]
-pub(crate) async fn list(
-    State(_app): State<App>,
-    Path(uuid): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn list(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let message: VersionsRequest = request.json()?;
     let caller = request.caller().await?;
     let place = preferred_place(&caller, &uuid, Preference::History { right: bits::READ }).await?;
@@ -165,7 +153,6 @@ pub(crate) async fn list(
     responses((status = 200, body = VersionChangeResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn promote(
-    State(_app): State<App>,
     Path((uuid, version)): Path<(String, String)>,
     request: RestRequest,
 ) -> RestResult {
@@ -204,7 +191,6 @@ pub(crate) async fn promote(
     responses((status = 200, body = VersionChangeResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn describe(
-    State(_app): State<App>,
     Path((uuid, version)): Path<(String, String)>,
     request: RestRequest,
 ) -> RestResult {

@@ -1,10 +1,10 @@
 //! The calls on jobs that Cells' command line client offers to administrators.
 
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::app::{App, Caller};
+use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
@@ -25,11 +25,7 @@ pub(crate) struct JobRemoved {
     params(("JobID" = String, Path, description = "the job's id")),
     responses((status = 200, body = JobRemoved), (status = 404, body = RestError))
 )]
-pub(crate) async fn delete_job(
-    State(_app): State<App>,
-    Path(name): Path<String>,
-    request: RestRequest,
-) -> RestResult {
+pub(crate) async fn delete_job(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let job = parse_job_name(&name).ok_or_else(|| Failure::not_found(&name))?;
     scheduler::dismiss(&caller, job).await?;

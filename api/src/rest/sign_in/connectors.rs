@@ -61,7 +61,7 @@ fn message(caller: &Caller, Connector { record, settings }: Connector) -> Connec
     get, path = "/a/skep/connectors", tag = "session", operation_id = "list_connectors",
     responses((status = 200, body = ConnectorList))
 )]
-pub(super) async fn list(request: RestRequest) -> RestResult {
+pub(crate) async fn list(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let _may_administer = caller.administer()?;
     let all = Connector::all(caller.view())?;
@@ -75,7 +75,7 @@ pub(super) async fn list(request: RestRequest) -> RestResult {
     params(("Name" = String, Path, description = "the connector")), request_body = ConnectorDraft,
     responses((status = 200, body = ConnectorMessage), (status = 400, body = RestError))
 )]
-pub(super) async fn save(Path(name): Path<String>, request: RestRequest) -> RestResult {
+pub(crate) async fn save(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     request.exact_json::<ConnectorDraft>()?.save(&caller, &name).await?;
     let fresh = caller.refreshed(caller.context()).await?;
@@ -88,7 +88,7 @@ pub(super) async fn save(Path(name): Path<String>, request: RestRequest) -> Rest
     params(("Name" = String, Path, description = "the connector")),
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]
-pub(super) async fn remove(Path(name): Path<String>, request: RestRequest) -> RestResult {
+pub(crate) async fn remove(Path(name): Path<String>, request: RestRequest) -> RestResult {
     setup::delete(&request.caller().await?, &name).await?;
     Ok(done("the connector was deleted"))
 }
@@ -99,7 +99,7 @@ pub(super) async fn remove(Path(name): Path<String>, request: RestRequest) -> Re
     params(("Name" = String, Path, description = "the connector")), request_body = ConnectorDraft,
     responses((status = 200, body = ConnectorTestReport), (status = 400, body = RestError))
 )]
-pub(super) async fn try_out(
+pub(crate) async fn try_out(
     Path(name): Path<String>,
     site: Site,
     request: RestRequest,
@@ -116,7 +116,7 @@ pub(super) async fn try_out(
     request_body = ConnectorSyncOptions,
     responses((status = 200, body = ConnectorSyncReport), (status = 409, body = RestError))
 )]
-pub(super) async fn synchronize(Path(name): Path<String>, request: RestRequest) -> RestResult {
+pub(crate) async fn synchronize(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let options: ConnectorSyncOptions = request.json()?;
     Ok(answer(Box::pin(run_now(&caller, &name, options)).await?))
@@ -132,7 +132,7 @@ pub(super) async fn synchronize(Path(name): Path<String>, request: RestRequest) 
     ),
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]
-pub(super) async fn link(
+pub(crate) async fn link(
     Path((name, login)): Path<(String, String)>,
     request: RestRequest,
 ) -> RestResult {
@@ -150,7 +150,7 @@ pub(super) async fn link(
     ),
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]
-pub(super) async fn unlink(
+pub(crate) async fn unlink(
     Path((name, login)): Path<(String, String)>,
     request: RestRequest,
 ) -> RestResult {

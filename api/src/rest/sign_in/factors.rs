@@ -49,7 +49,7 @@ struct FactorMessage {
     get, path = "/a/skep/factors", tag = "session", operation_id = "list_factors",
     params(AccountQuery), responses((status = 200, body = FactorList))
 )]
-pub(super) async fn list(uri: Uri, request: RestRequest) -> RestResult {
+pub(crate) async fn list(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let (view, user) = (caller.view(), account(&caller, &uri)?.subject().0);
     let record = view.factors(user).map_err(Failure::from)?.unwrap_or_default();
@@ -79,7 +79,7 @@ struct FactorOffer {
     post, path = "/a/skep/factors/new", tag = "session", operation_id = "draw_factor",
     responses((status = 200, body = FactorOffer))
 )]
-pub(super) async fn draw(request: RestRequest) -> RestResult {
+pub(crate) async fn draw(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let _may_change = caller.own::<ChangeAccount>()?;
     let seed = Seed::derive(&token::draw(caller.app().random()));
@@ -111,7 +111,7 @@ struct RecoveryCodes {
     request_body = AddFactorRequest,
     responses((status = 200, body = RecoveryCodes), (status = 403, body = RestError))
 )]
-pub(super) async fn add(request: RestRequest) -> RestResult {
+pub(crate) async fn add(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.own()?;
     let sent: AddFactorRequest = request.json()?;
@@ -147,7 +147,7 @@ struct RemoveFactorRequest {
     params(AccountQuery), request_body = RemoveFactorRequest,
     responses((status = 200, body = DoneResponse), (status = 403, body = RestError))
 )]
-pub(super) async fn remove(uri: Uri, request: RestRequest) -> RestResult {
+pub(crate) async fn remove(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = account(&caller, &uri)?;
     let sent: RemoveFactorRequest = request.json()?;
@@ -227,7 +227,7 @@ impl SignInRulesMessage {
     get, path = "/a/skep/sign-in/rules", tag = "session", operation_id = "sign_in_rules",
     responses((status = 200, body = SignInRulesMessage))
 )]
-pub(super) async fn rules(request: RestRequest) -> RestResult {
+pub(crate) async fn rules(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let _may_administer = caller.administer()?;
     let rules = caller.view().sign_in_rules().map_err(Failure::from)?;
@@ -239,7 +239,7 @@ pub(super) async fn rules(request: RestRequest) -> RestResult {
     put, path = "/a/skep/sign-in/rules", tag = "session", operation_id = "put_sign_in_rules",
     request_body = SignInRulesMessage, responses((status = 200, body = SignInRulesMessage))
 )]
-pub(super) async fn put_rules(request: RestRequest) -> RestResult {
+pub(crate) async fn put_rules(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
     let sent: SignInRulesMessage = request.exact_json()?;

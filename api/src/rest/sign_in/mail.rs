@@ -93,7 +93,7 @@ fn current_settings(caller: &Caller) -> Result<MailSettingsMessage, Failure> {
     get, path = "/a/skep/mail", tag = "mail", operation_id = "mail_settings",
     responses((status = 200, body = MailSettingsMessage))
 )]
-pub(super) async fn settings(request: RestRequest) -> RestResult {
+pub(crate) async fn settings(request: RestRequest) -> RestResult {
     Ok(answer(current_settings(&request.caller().await?)?))
 }
 
@@ -103,7 +103,7 @@ pub(super) async fn settings(request: RestRequest) -> RestResult {
     request_body = MailSettingsMessage,
     responses((status = 200, body = MailSettingsMessage), (status = 400, body = RestError))
 )]
-pub(super) async fn put_settings(request: RestRequest) -> RestResult {
+pub(crate) async fn put_settings(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
     let sent: MailSettingsMessage = request.json()?;
@@ -150,7 +150,7 @@ struct TestMailRequest {
     post, path = "/a/skep/mail/test", tag = "mail", request_body = TestMailRequest,
     responses((status = 200, body = DoneResponse), (status = 400, body = RestError))
 )]
-pub(super) async fn send_test(request: RestRequest) -> RestResult {
+pub(crate) async fn send_test(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
     let sent: TestMailRequest = request.json()?;
@@ -185,7 +185,7 @@ struct MailRecipient {
     request_body = TemplateMail,
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]
-pub(super) async fn send(request: RestRequest) -> RestResult {
+pub(crate) async fn send(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.own()?;
     let TemplateMail { template_id, mut template_data, to } = request.json()?;

@@ -21,7 +21,7 @@ use crate::service::sign_in::mailed;
     params(("UserLogin" = String, Path, description = "the login")),
     responses((status = 200, body = DoneResponse), (status = 429, body = RestError))
 )]
-pub(super) async fn request_reset(Path(login): Path<String>, request: RestRequest) -> RestResult {
+pub(crate) async fn request_reset(Path(login): Path<String>, request: RestRequest) -> RestResult {
     let app = &request.app;
     app.service().request_reset(app.authenticator(), &login, &request.context).await?;
     Ok(done("if this account has an email address, a link was sent to it"))
@@ -44,7 +44,7 @@ struct ResetRequest {
     request_body = ResetRequest,
     responses((status = 200, body = DoneResponse), (status = 401, body = RestError))
 )]
-pub(super) async fn reset(request: RestRequest) -> RestResult {
+pub(crate) async fn reset(request: RestRequest) -> RestResult {
     let (app, context) = (&request.app, &request.context);
     let sent: ResetRequest = request.json()?;
     let secret = Secret::new(sent.reset_password_token);
@@ -64,7 +64,7 @@ pub(super) async fn reset(request: RestRequest) -> RestResult {
     params(("Login" = String, Path, description = "the login")),
     responses((status = 200, body = DoneResponse), (status = 409, body = RestError))
 )]
-pub(super) async fn invite(Path(login): Path<String>, request: RestRequest) -> RestResult {
+pub(crate) async fn invite(Path(login): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     caller.service().invite(caller.own()?, caller.view(), &login, caller.context()).await?;
     Ok(done("the invitation will be sent"))
@@ -78,7 +78,7 @@ pub(super) async fn invite(Path(login): Path<String>, request: RestRequest) -> R
     params(("Login" = String, Path, description = "the login")),
     responses((status = 200, body = DoneResponse), (status = 409, body = RestError))
 )]
-pub(super) async fn send_reset(Path(login): Path<String>, request: RestRequest) -> RestResult {
+pub(crate) async fn send_reset(Path(login): Path<String>, request: RestRequest) -> RestResult {
     mailed::send_reset(&request.caller().await?, &login).await?;
     Ok(done("the link will be sent"))
 }

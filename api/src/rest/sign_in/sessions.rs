@@ -48,7 +48,7 @@ struct SessionMessage {
     get, path = "/a/skep/sessions", tag = "session", operation_id = "list_sessions",
     params(AccountQuery), responses((status = 200, body = SessionList))
 )]
-pub(super) async fn list(uri: Uri, request: RestRequest) -> RestResult {
+pub(crate) async fn list(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let current = caller.who().token(caller.view())?.unwrap_or_default().family;
     let sessions = caller.service().sessions(account(&caller, &uri)?, caller.view())?;
@@ -71,7 +71,7 @@ pub(super) async fn list(uri: Uri, request: RestRequest) -> RestResult {
     params(("Uuid" = String, Path, description = "the session id"), AccountQuery),
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]
-pub(super) async fn end(Path(id): Path<String>, uri: Uri, request: RestRequest) -> RestResult {
+pub(crate) async fn end(Path(id): Path<String>, uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let (proof, session) = (account(&caller, &uri)?, Some(uuid_of(&id)?));
     caller.service().end_sessions(proof, caller.view(), session, caller.context()).await?;
@@ -84,7 +84,7 @@ pub(super) async fn end(Path(id): Path<String>, uri: Uri, request: RestRequest) 
     delete, path = "/a/skep/sessions", tag = "session", operation_id = "end_other_sessions",
     params(AccountQuery), responses((status = 200, body = DoneResponse))
 )]
-pub(super) async fn end_others(uri: Uri, request: RestRequest) -> RestResult {
+pub(crate) async fn end_others(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     if let Some(login) = other_login(&caller, &uri)? {
         return Ok(done(if help_desk::sign_out(&caller, &login).await? {
@@ -113,7 +113,7 @@ struct DocumentTokenRequest {
     post, path = "/a/auth/token/document", tag = "tokens", request_body = DocumentTokenRequest,
     responses((status = 200, body = PersonalTokenResponse), (status = 404, body = RestError))
 )]
-pub(super) async fn document_token(request: RestRequest) -> RestResult {
+pub(crate) async fn document_token(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let (service, proof) = (caller.service(), caller.own()?);
     let path = request.exact_json::<DocumentTokenRequest>()?.path.parse()?;
@@ -147,7 +147,7 @@ struct RevokeRequest {
     post, path = "/a/auth/token/revoke", tag = "tokens", request_body = RevokeRequest,
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]
-pub(super) async fn revoke(request: RestRequest) -> RestResult {
+pub(crate) async fn revoke(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.own()?;
     let sent = Secret::new(request.exact_json::<RevokeRequest>()?.token_id);
