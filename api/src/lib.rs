@@ -28,6 +28,7 @@ pub mod limits;
 pub mod metrics;
 pub mod node_port;
 mod office;
+mod outside_http;
 mod outside_tls;
 pub mod pages;
 mod qr;

@@ -19,12 +19,13 @@ use super::accounts::ConnectorAccounts;
 use super::error::ConnectorError;
 use super::oidc::{CodeGrant, OpenIdProvider, ProviderIdentity, ScopeChoice};
 use super::person::one_line;
-use super::settings::{is_loopback, or_default};
+use super::settings::or_default;
 use super::turns::ConnectorTurns;
 use crate::app::{App, Caller};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
+use crate::outside_http::is_loopback;
 use crate::request::context::RequestContext;
 use crate::{limits, metrics};
 

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use skep_admission::log_allowance::LogAllowance;
 
 use crate::error_code::{ErrorCode, Failure};
+use crate::outside_http::innermost;
 use crate::ports::outside::{ExchangeFault, error_line};
 
 /// The message for somebody who signs in during an outage. Its cause would name internal servers.
@@ -103,11 +104,8 @@ impl ConnectorError {
 }
 
 /// Returns the innermost cause, which is the only specific one, with advice for the common ones.
-fn explained(mut error: &(dyn Error + 'static)) -> String {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    let text = error.to_string();
+fn explained(error: &dyn Error) -> String {
+    let text = innermost(error);
     if text.contains("UnknownIssuer") || text.contains("CaUsedAsEndEntity") {
         "its certificate is not trusted; add it, or that of its authority".to_owned()
     } else if text.contains("unsupported extended operation") {

@@ -16,9 +16,10 @@ use self::claims::MissingClaims;
 use super::error::ConnectorError;
 use super::matching::EntryClaim;
 use super::person::{OutsidePerson, one_line};
-use super::settings::{ConnectorSettings, DISCOVERY_PATH, is_loopback, is_protected, or_default};
+use super::settings::{ConnectorSettings, DISCOVERY_PATH, is_protected, or_default};
 use super::tls;
 use crate::limits;
+use crate::outside_http::{self, Proxy, is_loopback};
 use crate::secret::Secret;
 
 /// Some providers do not decode client secrets, so no more than necessary is encoded.
@@ -216,17 +217,13 @@ impl OpenIdProvider {
 }
 
 fn http_client(settings: &ConnectorSettings) -> Result<Client, ConnectorError> {
-    let mut builder = Client::builder()
-        .tls_backend_preconfigured(tls::client_config(&settings.authority)?)
-        .redirect(reqwest::redirect::Policy::none())
-        .user_agent("skep")
+    let trust = tls::client_config(&settings.authority)?;
+    outside_http::client(trust, Proxy::UnlessLoopback(settings.issuer()))
         .pool_max_idle_per_host(0)
         .connect_timeout(limits::CONNECTOR_WAIT)
-        .timeout(limits::PROVIDER_WAIT);
-    if is_loopback(settings.issuer()) {
-        builder = builder.no_proxy();
-    }
-    builder.build().map_err(|cause| unreachable_at(settings.issuer(), cause))
+        .timeout(limits::PROVIDER_WAIT)
+        .build()
+        .map_err(|cause| unreachable_at(settings.issuer(), cause))
 }
 
 async fn fetch(request: RequestBuilder, url: &str) -> Result<Value, ConnectorError> {
@@ -236,15 +233,12 @@ async fn fetch(request: RequestBuilder, url: &str) -> Result<Value, ConnectorErr
 
 async fn send(request: RequestBuilder, url: &str) -> Result<(StatusCode, Value), ConnectorError> {
     let sent = request.header("accept", "application/json").send().await;
-    let mut response = sent.map_err(|cause| unreachable_at(url, cause))?;
-    let (status, mut body) = (response.status(), Vec::new());
-    while let Some(piece) = response.chunk().await.map_err(|cause| unreachable_at(url, cause))? {
-        body.extend_from_slice(&piece);
-        if body.len() > limits::PROVIDER_ANSWER_BYTES {
-            return Err(malformed(url, status));
-        }
-    }
-    Ok((status, serde_json::from_slice(&body).map_err(|_no_json| malformed(url, status))?))
+    let response = sent.map_err(|cause| unreachable_at(url, cause))?;
+    let status = response.status();
+    let body = outside_http::body(response, limits::PROVIDER_ANSWER_BYTES).await;
+    let body = body.map_err(|cause| unreachable_at(url, cause))?;
+    let answer = body.and_then(|body| serde_json::from_slice(&body).ok());
+    Ok((status, answer.ok_or_else(|| malformed(url, status))?))
 }
 
 fn malformed(url: &str, status: StatusCode) -> ConnectorError {

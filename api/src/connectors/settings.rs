@@ -1,8 +1,6 @@
 //! The settings of a connector. They are stored as JSON, so fields may only be added. Older nodes
 //! refuse unknown fields, so a new one is left out while it is empty.
 
-use std::net::IpAddr;
-
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -12,6 +10,7 @@ use super::person::is_short_name;
 use super::tls;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::outside_http::is_loopback;
 
 pub(super) const GOOGLE: &str = "https://accounts.google.com";
 pub(super) const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
@@ -251,12 +250,6 @@ pub(super) fn or_default<'a>(chosen: &'a str, usual: &'a str) -> &'a str {
 pub(super) fn is_protected(url: &str) -> bool {
     Url::parse(url)
         .is_ok_and(|it| it.scheme() == "https" || (it.scheme() == "http" && is_loopback(url)))
-}
-
-pub(crate) fn is_loopback(url: &str) -> bool {
-    let Ok(url) = Url::parse(url) else { return false };
-    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 #[cfg(test)]

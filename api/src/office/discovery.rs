@@ -2,12 +2,11 @@
 //!
 //! Source: Microsoft's "WOPI discovery".
 
-use std::error::Error;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use reqwest::{Client, Url};
+use reqwest::Url;
 use roxmltree::{Document, ParsingOptions};
 use skep_metadata::wire::meta::v1::OfficeSettings;
 use tokio::time::Instant;
@@ -16,7 +15,8 @@ use super::{health, limits};
 use crate::app::App;
 use crate::app::editor_memory::{Discovery, FetchedDiscovery};
 use crate::error_code::{ErrorCode, Failure};
-use crate::outside_tls;
+use crate::outside_http::{self, Proxy};
+use crate::outside_tls::client_config;
 use crate::ports::outside::{OutsideServer, contain, error_line};
 use crate::request::xml_piece::{Piece, first_piece};
 
@@ -24,7 +24,7 @@ use crate::request::xml_piece::{Piece, first_piece};
 enum DiscoveryError {
     #[error("the certificates of Authority are unusable: {0}")]
     Authority(#[from] rustls::Error),
-    #[error("{}", first_cause(.0))]
+    #[error("{}", outside_http::innermost(.0))]
     Unreachable(#[from] reqwest::Error),
     #[error("it answered with the status {0}; is WOPI switched on there?")]
     Status(u16),
@@ -74,32 +74,14 @@ pub(super) async fn fetch(settings: &OfficeSettings) -> Result<Discovery, String
 }
 
 async fn download(url: &str, authority: &str) -> Result<String, DiscoveryError> {
-    let client = Client::builder()
-        .tls_backend_preconfigured(outside_tls::client_config(authority)?)
-        .redirect(reqwest::redirect::Policy::none())
-        .user_agent("skep")
-        .no_proxy()
-        .build()?;
-    let mut response = client.get(url).send().await?;
+    let client = outside_http::client(client_config(authority)?, Proxy::Never).build()?;
+    let response = client.get(url).send().await?;
     if !response.status().is_success() {
         return Err(DiscoveryError::Status(response.status().as_u16()));
     }
-    let mut body = Vec::new();
-    while let Some(piece) = response.chunk().await? {
-        body.extend_from_slice(&piece);
-        if body.len() > limits::DISCOVERY_BYTES {
-            return Err(DiscoveryError::TooLarge);
-        }
-    }
-    String::from_utf8(body).map_err(|_not_text| DiscoveryError::Malformed)
-}
-
-fn first_cause(error: &reqwest::Error) -> String {
-    let mut cause: &dyn Error = error;
-    while let Some(source) = cause.source() {
-        cause = source;
-    }
-    cause.to_string()
+    let body = outside_http::body(response, limits::DISCOVERY_BYTES).await?;
+    String::from_utf8(body.ok_or(DiscoveryError::TooLarge)?)
+        .map_err(|_not_text| DiscoveryError::Malformed)
 }
 
 fn parse(text: &str) -> Result<Discovery, DiscoveryError> {

@@ -15,8 +15,8 @@ use super::feed::WebhookFault;
 use super::limits;
 use super::message::WebhookMessage;
 use crate::auth::resealing::WEBHOOK_PURPOSE;
-use crate::connectors::settings::is_loopback;
 use crate::error_code::{ErrorCode, Failure};
+use crate::outside_http::{self, Proxy};
 use crate::outside_tls::client_config;
 use crate::ports::outside::{contain, error_line};
 use crate::request::context::hash;
@@ -43,16 +43,12 @@ impl WebhookReceiver {
     pub(super) fn of(service: &Service, record: &WebhookRecord) -> Result<Self, WebhookFault> {
         let key =
             service.unseal(WEBHOOK_PURPOSE, &record.secret_sealed).ok_or(WebhookFault::Sealed)?;
-        let mut builder = Client::builder()
-            .tls_backend_preconfigured(client_config("").map_err(|error| unanswered(&error))?)
-            .redirect(reqwest::redirect::Policy::none())
-            .user_agent("skep")
+        let trust = client_config("").map_err(|error| unanswered(&error))?;
+        let client = outside_http::client(trust, Proxy::UnlessLoopback(&record.url))
             .pool_idle_timeout(limits::CONNECTION_IDLE)
-            .connect_timeout(limits::CONNECT_WAIT);
-        if is_loopback(&record.url) {
-            builder = builder.no_proxy();
-        }
-        let client = builder.build().map_err(|error| unanswered(&error))?;
+            .connect_timeout(limits::CONNECT_WAIT)
+            .build()
+            .map_err(|error| unanswered(&error))?;
         Ok(Self { client, key: hmac::Key::new(hmac::HMAC_SHA256, &key) })
     }
 
@@ -104,10 +100,6 @@ pub(super) fn checked_url(text: &str) -> Result<String, Failure> {
     })
 }
 
-/// Names the innermost cause, because the outer ones say only that a request failed.
-fn unanswered(mut error: &dyn std::error::Error) -> WebhookFault {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    WebhookFault::Unanswered(error_line(&error))
+fn unanswered(error: &dyn std::error::Error) -> WebhookFault {
+    WebhookFault::Unanswered(error_line(&outside_http::innermost(error)))
 }

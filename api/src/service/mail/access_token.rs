@@ -6,6 +6,7 @@ use serde::Deserialize;
 use skep_metadata::wire::meta::v1::MailOauth;
 
 use crate::limits;
+use crate::outside_http::{self, Proxy};
 use crate::outside_tls::client_config;
 
 /// The reason why there is no access token.
@@ -13,7 +14,7 @@ use crate::outside_tls::client_config;
 pub(super) enum MailTokenError {
     #[error(transparent)]
     Tls(#[from] rustls::Error),
-    #[error("TokenUrl cannot be reached: {}", root_cause(.0))]
+    #[error("TokenUrl cannot be reached: {}", outside_http::innermost(.0))]
     Request(#[from] reqwest::Error),
     #[error("TokenUrl gave no access token ({status}) {why}")]
     Refused { status: http::StatusCode, why: String },
@@ -48,31 +49,18 @@ impl MailTokenRequest<'_> {
             ("scope", self.client.scope.as_str()),
         ];
         form.retain(|(_name, value)| !value.is_empty());
-        let http = reqwest::Client::builder()
-            .tls_backend_preconfigured(client_config(self.authority_pem)?)
-            .redirect(reqwest::redirect::Policy::none())
-            .no_proxy()
-            .build()?;
-        let mut response = http.post(self.client.token_url.as_str()).form(&form).send().await?;
-        let mut body: Vec<u8> = Vec::new();
-        while body.len() < limits::MAIL_TOKEN_ANSWER_BYTES {
-            let Some(piece) = response.chunk().await? else { break };
-            body.extend_from_slice(&piece);
-        }
-        let answer: MailTokenAnswer = serde_json::from_slice(&body).unwrap_or_default();
+        let http =
+            outside_http::client(client_config(self.authority_pem)?, Proxy::Never).build()?;
+        let response = http.post(self.client.token_url.as_str()).form(&form).send().await?;
+        let status = response.status();
+        let body = outside_http::body(response, limits::MAIL_TOKEN_ANSWER_BYTES).await?;
+        let answer: MailTokenAnswer =
+            serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
         if answer.access_token.is_empty() {
             let mut why = format!("{} {}", answer.error, answer.error_description);
             why.truncate(why.floor_char_boundary(limits::MAIL_NOTE_BYTES));
-            return Err(MailTokenError::Refused { status: response.status(), why });
+            return Err(MailTokenError::Refused { status, why });
         }
         Ok(answer.access_token)
     }
-}
-
-fn root_cause(error: &reqwest::Error) -> String {
-    let mut cause: &dyn std::error::Error = error;
-    while let Some(source) = cause.source() {
-        cause = source;
-    }
-    cause.to_string()
 }

@@ -13,6 +13,7 @@ const LAYERS: [&[&str]; 6] = [
         "limits",
         "metrics",
         "node_port",
+        "outside_http",
         "outside_tls",
         "ports",
         "qr",
