@@ -5,7 +5,7 @@
 //! - So are the tables in which the decoder queues frames and streams ([`QueueTables`]).
 //! - The time to decode the frames is charged to the peer or its user ([`ReadPacer`]).
 
-use std::io::{self, IoSlice};
+use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -21,6 +21,7 @@ use super::unsent_heads::UnsentHeads;
 use crate::exchange::read_pacer::ReadPacer;
 use crate::limits;
 use crate::server::activity::Activity;
+use crate::server::socket::forward::forward;
 
 /// The estimated memory of an unfinished block: its fields, and the frames of an unfinished field.
 const UNFINISHED_BLOCK_BYTES: usize = 4 * limits::HEAD_BYTES;
@@ -141,25 +142,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for HeaderGuard<S> {
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for HeaderGuard<S> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        pieces: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(context, pieces)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
+    forward!(writes to stream);
+    forward!(poll_shutdown to stream);
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.stream).poll_flush(context))?;
@@ -167,10 +151,6 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for HeaderGuard<S> {
             self.unsent.flushed();
         }
         Poll::Ready(Ok(()))
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
     }
 }
 

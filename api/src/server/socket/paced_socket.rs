@@ -1,12 +1,13 @@
 //! A client's socket, below TLS, that reads and writes only when its [`ReadPacer`] allows it.
 
-use std::io::{self, IoSlice};
+use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::forward::forward;
 use crate::exchange::read_pacer::ReadPacer;
 use crate::limits;
 
@@ -44,35 +45,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for PacedSocket<S> {
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for PacedSocket<S> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        ready!(self.pacer.poll_writable());
-        Pin::new(&mut self.socket).poll_write(context, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        pieces: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        ready!(self.pacer.poll_writable());
-        Pin::new(&mut self.socket).poll_write_vectored(context, pieces)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.socket.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_shutdown(context)
-    }
+    forward!(writes to socket after |paced| ready!(paced.pacer.poll_writable()));
+    forward!(poll_flush, poll_shutdown to socket);
 }
 
 #[cfg(test)]
