@@ -3,8 +3,6 @@
 //! Its progress is stored in each group, so a new leader continues. Safety does not depend on it:
 //! a content that it misses is scanned for its first reader.
 
-use std::collections::BTreeMap;
-
 use futures_util::{StreamExt, stream};
 use skep_metadata::wire::meta::v1::{
     NewVerdict, PutVerdicts, ScanTarget, ScannerSettings, answer, query,
@@ -15,7 +13,7 @@ use tokio::time::sleep;
 
 use super::{clamd, judge_large, limits, not_scanned, note_fault, pieces, scan, store};
 use crate::error_code::Failure;
-use crate::service::activity::worker::led_datasources;
+use crate::service::cluster::led_groups::{LedGroups, WorkLeft};
 use crate::service::content::verdict::scanner_of;
 use crate::service::{Service, required};
 
@@ -42,43 +40,21 @@ fn enabled_scanner(service: &Service) -> Option<ScannerSettings> {
 }
 
 async fn follow_groups(service: &Service) {
-    // A group is asked again only after it has applied another entry, or in another round.
-    let mut settled_at = BTreeMap::new();
+    let mut groups = LedGroups::default();
+    let mut round = 0;
     let mut is_behind = false;
-    let worker = service.metadata().worker(WorkerName::Scanning);
     loop {
         if !std::mem::take(&mut is_behind) {
             sleep(limits::WORKER_INTERVAL).await;
         }
         let Some(settings) = enabled_scanner(service) else { continue };
-        for datasource in led_datasources(service).await {
-            let applied = service.metadata().watch_applied(datasource.into());
-            let state = (applied.map(|index| *index.borrow()), settings.round);
-            if worker.is_paused() || settled_at.get(&datasource) == Some(&state) {
-                continue;
-            }
-            match Box::pin(advance(service, &settings, datasource)).await {
-                Ok(Step::Behind) => is_behind = true,
-                Ok(Step::Settled) => {
-                    settled_at.insert(datasource, state);
-                }
-                Ok(Step::Idle) => {}
-                Err(failure) => {
-                    tracing::debug!(%failure, "contents will be scanned later");
-                    worker.failed(failure);
-                }
-            }
+        // Another round has work for the settled groups too.
+        if std::mem::replace(&mut round, settings.round) != settings.round {
+            groups = LedGroups::default();
         }
+        let step = |datasource| advance(service, &settings, datasource);
+        is_behind = groups.advance(service, WorkerName::Scanning, step).await > 0;
     }
-}
-
-enum Step {
-    /// More is waiting.
-    Behind,
-    /// Nothing is urgent.
-    Idle,
-    /// Nothing was left to examine.
-    Settled,
 }
 
 /// Scans the next contents of a group, and stores their verdicts together with the progress.
@@ -86,17 +62,19 @@ async fn advance(
     service: &Service,
     settings: &ScannerSettings,
     datasource: DatasourceId,
-) -> Result<Step, Failure> {
-    if scanner_of(&service.metadata().system_stale(), datasource)?.is_none() {
-        return Ok(Step::Idle);
+) -> Result<WorkLeft, Failure> {
+    if service.metadata().worker(WorkerName::Scanning).is_paused()
+        || scanner_of(&service.metadata().system_stale(), datasource)?.is_none()
+    {
+        return Ok(WorkLeft::Idle);
     }
     let question = query::What::DueScans(settings.clone());
     let due = match service.query_as_cluster(datasource, question).await?.what {
         Some(answer::What::DueScans(due)) => due,
         _ => return required(None, "contents to scan"),
     };
-    let Some(progress) = due.progress else { return Ok(Step::Settled) };
-    let step = if due.more { Step::Behind } else { Step::Idle };
+    let Some(progress) = due.progress else { return Ok(WorkLeft::Settled) };
+    let step = if due.more { WorkLeft::Behind } else { WorkLeft::Idle };
     let mut batch = ScanBatch { verdicts: Vec::new(), waiting: due.targets };
     batch.scan_waiting(service, settings, datasource).await;
     if !batch.waiting.is_empty() {

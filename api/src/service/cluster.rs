@@ -13,6 +13,7 @@ use crate::request::context::RequestContext;
 pub(crate) mod backup;
 pub mod datasources;
 pub mod freeze;
+pub(crate) mod led_groups;
 pub(crate) mod placement_group;
 pub(crate) mod purge;
 

@@ -12,6 +12,7 @@ use super::{shown, worker};
 use crate::app::App;
 use crate::error_code::Failure;
 use crate::limits;
+use crate::service::cluster::led_groups::led_datasources;
 use crate::service::id_bytes;
 use crate::service::jobs::worker::cluster_context;
 use crate::service::mail::{Mail, language_for};
@@ -26,7 +27,7 @@ pub(crate) async fn queue_due(app: &App) -> Result<(), Failure> {
     if service.metadata().system_stale().mail_settings()?.is_none() {
         return Ok(());
     }
-    for datasource in worker::led_datasources(service).await {
+    for datasource in led_datasources(service).await {
         let due = people_query::What::MailsDueAt(service.now_micros());
         for user in service.query_people(datasource, due).await?.ids {
             queue_for(app, datasource, record_id(&user)).await?;

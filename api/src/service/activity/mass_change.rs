@@ -14,11 +14,11 @@ use skep_placement::ids::{DatasourceId, EntryId};
 use skep_raft::workers::WorkerName;
 use tokio::time::sleep;
 
-use super::worker::led_datasources;
 use crate::error_code::Failure;
 use crate::limits;
 use crate::request::account::run_blocking;
 use crate::service::Service;
+use crate::service::cluster::led_groups::led_datasources;
 use crate::service::objects::buckets::is_bucket;
 use tally::LossTally;
 

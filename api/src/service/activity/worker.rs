@@ -3,8 +3,6 @@
 //!
 //! Its progress is stored in the group, so a new leader simply continues.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::people_command::What;
 use skep_metadata::wire::meta::v1::{PutActivities, RoomId, people_query};
@@ -15,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::Service;
+use crate::service::cluster::led_groups::{LedGroups, WorkLeft, led_datasources};
 use crate::service::people::identity::record_id;
 
 /// Runs until the future is dropped.
@@ -23,27 +22,10 @@ use crate::service::people::identity::record_id;
 pub(crate) async fn run(service: &Service) {
     let worker = service.metadata().worker(WorkerName::Activity);
     let notify = async {
-        // A group is asked again only after its replica has applied another entry.
-        let mut settled_at = BTreeMap::new();
+        let mut groups = LedGroups::default();
         loop {
-            let mut behind = 0;
-            for datasource in led_datasources(service).await {
-                let applied = service.metadata().watch_applied(datasource.into());
-                let applied = applied.map(|index| *index.borrow());
-                if settled_at.get(&datasource) == Some(&applied) {
-                    continue;
-                }
-                match advance(service, datasource).await {
-                    Ok(true) => behind += 1,
-                    Ok(false) => {
-                        settled_at.insert(datasource, applied);
-                    }
-                    Err(failure) => {
-                        tracing::debug!(%failure, "watchers will be notified later");
-                        worker.failed(failure);
-                    }
-                }
-            }
+            let behind =
+                groups.advance(service, WorkerName::Activity, |it| advance(service, it)).await;
             worker.set_queue(behind);
             sleep(if behind > 0 { limits::SIGNAL_PAUSE } else { limits::ACTIVITY_INTERVAL }).await;
         }
@@ -63,24 +45,13 @@ pub(crate) async fn run(service: &Service) {
     let ((), (), (), ()) = tokio::join!(notify, sweep, count, super::reads::run(service));
 }
 
-/// Public: it tells only which groups this node leads.
-pub(crate) async fn led_datasources(service: &Service) -> Vec<DatasourceId> {
-    let all = service.metadata().system_stale().datasources().map_err(Failure::from);
-    let mut led = Vec::new();
-    for record in all.unwrap_or_default() {
-        if service.metadata().is_leader(DatasourceId(record.id).into()).await {
-            led.push(DatasourceId(record.id));
-        }
-    }
-    led
-}
-
-/// Notifies the watchers of the next changes. Returns true if more changes are waiting.
-async fn advance(service: &Service, datasource: DatasourceId) -> Result<bool, Failure> {
+/// Notifies the watchers of the next changes.
+async fn advance(service: &Service, datasource: DatasourceId) -> Result<WorkLeft, Failure> {
     if !service.query_people(datasource, people_query::What::ActivitiesDue(true)).await?.more {
-        return Ok(false);
+        return Ok(WorkLeft::Settled);
     }
-    take_step(service, datasource, What::PutActivities(PutActivities {})).await
+    let more = take_step(service, datasource, What::PutActivities(PutActivities {})).await?;
+    Ok(if more { WorkLeft::Behind } else { WorkLeft::Settled })
 }
 
 /// Proposes one step once the worker's pause and rate limit allow it. Returns true if more steps
