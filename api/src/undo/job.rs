@@ -21,6 +21,7 @@ use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, WriteTree, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::JOB_TRIES;
+use crate::request::context::RequestContext;
 use crate::service::cluster::freeze::refuse_frozen;
 use crate::service::history::recycle::note_of_place;
 use crate::service::history::restore::check_consent;
@@ -44,6 +45,16 @@ impl UndoWork for ClaimedJob {
             })
         })
     }
+}
+
+/// The right to take the steps of a page, or the reason why it is missing.
+type PageProof = Result<Authorized<WriteTree, Place>, Failure>;
+
+/// What follows a failed batch.
+#[derive(PartialEq, Eq)]
+enum NextStep {
+    PlanAgain,
+    Advance,
 }
 
 struct UndoRun<'a> {
@@ -121,8 +132,12 @@ impl<'a> UndoRun<'a> {
         Ok(())
     }
 
-    async fn take_page(&mut self, datasource: DatasourceId) -> Result<(), Failure> {
-        let running = self.running;
+    /// Asks a datasource for the page at the cursor. Also returns the stamp of its plan.
+    async fn plan(
+        &self,
+        datasource: DatasourceId,
+        context: &RequestContext,
+    ) -> Result<(UndoPage, u64), Failure> {
         let pass = match self.checkpoint.phase {
             UndoPhase::Check | UndoPhase::Returns | UndoPhase::Done => UndoPass::Returns,
             UndoPhase::Bins => UndoPass::Bins,
@@ -134,9 +149,13 @@ impl<'a> UndoRun<'a> {
             is_preview: self.is_preview(),
             ..self.parameters.selection.query(pass)
         };
+        self.workspaces.ask(self.running.service(), datasource, question, context).await
+    }
+
+    async fn take_page(&mut self, datasource: DatasourceId) -> Result<(), Failure> {
+        let running = self.running;
         let context = running.context();
-        let (mut page, planned_at) =
-            self.workspaces.ask(running.service(), datasource, question, &context).await?;
+        let (mut page, planned_at) = self.plan(datasource, &context).await?;
         // The rights must be at least as recent as the page.
         let view = running.service().metadata().system(context.deadline()).await?;
         let who = starter(&view, &running.job, &self.parameters)?;
@@ -155,25 +174,16 @@ impl<'a> UndoRun<'a> {
                 refuse_frozen(&view, datasource)?;
             }
             let proof = self.workspaces.authorize(&view, datasource, &page);
-            if !self.is_preview() {
+            if self.parameters.dry_run {
+                self.preview(&view, datasource, proof, &mut page)?;
+            } else if self.checkpoint.phase == UndoPhase::Check {
+                self.check(&view, proof, &page)?;
+            } else {
                 drop(view);
-                let applied = self.apply(proof, &page, planned_at).await;
-                if let Err(failure) = applied
-                    && !self.gives_up(datasource, &mut page, failure)?
+                if let Err(failure) = self.apply(proof, &page, planned_at).await
+                    && self.handle_failure(datasource, &mut page, failure)? == NextStep::PlanAgain
                 {
                     return Ok(());
-                }
-            } else if let Some(proof) = if_allowed(proof)? {
-                if self.needs_consent(&view, proof.subject(), &page)? {
-                    self.checkpoint.tally.needs_consent = true;
-                    if !self.parameters.dry_run && !self.parameters.into_shares {
-                        return Err(consent_missing());
-                    }
-                }
-            } else if self.parameters.dry_run {
-                for step in page.steps.drain(..) {
-                    let path = self.workspaces.shown(datasource, step.path.as_ref());
-                    self.checkpoint.tally.add_conflict(UndoObstacle::Refused, path, None);
                 }
             }
         }
@@ -183,6 +193,41 @@ impl<'a> UndoRun<'a> {
             running.save().await?;
         }
         Ok(())
+    }
+
+    /// Notes what a dry run has found: a need for consent, or steps that would be refused.
+    fn preview(
+        &mut self,
+        view: &SystemView,
+        datasource: DatasourceId,
+        proof: PageProof,
+        page: &mut UndoPage,
+    ) -> Result<(), Failure> {
+        if let Some(proof) = if_allowed(proof)? {
+            self.checkpoint.tally.needs_consent |=
+                self.needs_consent(view, proof.subject(), page)?;
+            return Ok(());
+        }
+        for step in page.steps.drain(..) {
+            let path = self.workspaces.shown(datasource, step.path.as_ref());
+            self.checkpoint.tally.add_conflict(UndoObstacle::Refused, path, None);
+        }
+        Ok(())
+    }
+
+    /// Ends an undo before its first change if a page needs a consent that was not given.
+    fn check(
+        &mut self,
+        view: &SystemView,
+        proof: PageProof,
+        page: &UndoPage,
+    ) -> Result<(), Failure> {
+        let Some(proof) = if_allowed(proof)? else { return Ok(()) };
+        if !self.needs_consent(view, proof.subject(), page)? {
+            return Ok(());
+        }
+        self.checkpoint.tally.needs_consent = true;
+        if self.parameters.into_shares { Ok(()) } else { Err(consent_missing()) }
     }
 
     fn needs_consent(
@@ -200,7 +245,7 @@ impl<'a> UndoRun<'a> {
 
     async fn apply(
         &self,
-        proof: Result<Authorized<WriteTree, Place>, Failure>,
+        proof: PageProof,
         page: &UndoPage,
         planned_at: u64,
     ) -> Result<(), Failure> {
@@ -221,14 +266,13 @@ impl<'a> UndoRun<'a> {
         undo_job::propose(service, &proof, batch, &context, &complete).await
     }
 
-    /// Handles a failed batch. Returns true if its entry has become a conflict, and false if the
-    /// page must be planned again.
-    fn gives_up(
+    /// Prepares another attempt at a failed batch, or reports its only entry as a conflict.
+    fn handle_failure(
         &mut self,
         datasource: DatasourceId,
         page: &mut UndoPage,
         failure: Failure,
-    ) -> Result<bool, Failure> {
+    ) -> Result<NextStep, Failure> {
         match failure.code {
             ErrorCode::Unknown if self.tries < JOB_TRIES => {
                 self.tries += 1;
@@ -253,10 +297,10 @@ impl<'a> UndoRun<'a> {
                 );
                 page.steps.clear();
                 page.next = page.past_steps;
-                return Ok(true);
+                return Ok(NextStep::Advance);
             }
         }
-        Ok(false)
+        Ok(NextStep::PlanAgain)
     }
 
     /// Counts a page, and moves the cursor past it.
