@@ -40,7 +40,8 @@ const SWITCHES: [&str; 5] = [
     "x-minio-extract",
     "x-oss-forbid-overwrite",
 ];
-/// The canned ACLs that let others read, and so ask for nothing where everybody can.
+/// The canned ACLs that only let others read. They are accepted for an object that is public
+/// anyway, because there they would grant nothing more.
 const READING_ACLS: [&str; 3] = ["authenticated-read", "aws-exec-read", "public-read"];
 const NO_ACLS: &str = "Skep has no ACLs; grant rights on the workspace, or set a bucket policy";
 

@@ -93,8 +93,8 @@ pub(crate) async fn switch(caller: &Caller, login: &str, top: SyncTop) -> Result
     caller.service().propose_identity(&proof, what, caller.context()).await
 }
 
-/// Refuses a desktop that signed in under another layout. A password has no date, so it may be
-/// such a desktop's.
+/// Refuses a desktop that signed in under another layout. A token shows when it was issued, but a
+/// password does not show when the desktop was set up, so passwords are refused too.
 pub(super) fn check_sign_in(caller: &Caller, layout: &SyncLayout) -> Result<(), Failure> {
     if layout.sign_ins_from == 0 {
         return Ok(());

@@ -25,7 +25,8 @@ impl StagedCopy<'_> {
     /// Applies the source's recent changes to the staged folder. The copy may still be behind
     /// afterwards; removing the source performs the final check.
     pub(super) async fn catch_up(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
-        // A home that is spread will be closed, so it need not be chased.
+        // One round is enough for a home that moves to another part, because the job closes that
+        // home to writers before it copies the last changes.
         let is_spread = self.endpoints.home_move.is_some_and(|home| home.is_spreading());
         for _ in 0..if is_spread { 1 } else { ROUNDS } {
             if position.until == 0 {
