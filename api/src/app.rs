@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::editor_memory::EditorMemory;
 use self::failed_uploads::FailedUploads;
+use self::features::{PasswordUse, WithConnectors, WithThumbnails};
 use self::working_memory::WorkingMemory;
 use crate::app::peer_assets::PeerAssets;
 use crate::app::presence::ChatPresence;
@@ -32,8 +33,6 @@ use crate::auth::authenticator::{
 use crate::auth::credentials::Credentials;
 use crate::auth::signing_keys::SigningKeys;
 use crate::auth::{gate, time_bounds};
-use crate::connectors::Connectors;
-use crate::connectors::passwords::PasswordUse;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::node_port::NodePort;
@@ -43,12 +42,12 @@ use crate::request::context::RequestContext;
 use crate::request::upload_buffers::UploadBuffers;
 use crate::search::Search;
 use crate::service::{Service, ServiceParts};
-use crate::thumbnails::Thumbnails;
 
 mod caller;
 pub(crate) mod editor_memory;
 mod errands;
 pub(crate) mod failed_uploads;
+pub(crate) mod features;
 mod key_pair;
 pub(crate) mod peer_assets;
 pub(crate) mod presence;
@@ -143,7 +142,7 @@ struct AppState {
     service: Service,
     authenticator: Authenticator,
     signing_keys: SigningKeys,
-    connectors: Connectors,
+    connectors: <App as WithConnectors>::Connectors,
     options: AppOptions,
     draining: CancellationToken,
     /// Bytes of buffered request bodies, per account.
@@ -159,7 +158,7 @@ struct AppState {
     metrics: Mutex<Option<(Instant, Bytes)>>,
     refusals: Refusals,
     search: Search,
-    thumbnails: Thumbnails,
+    thumbnails: <App as WithThumbnails>::Thumbnails,
     peer_assets: PeerAssets,
     chat_presence: ChatPresence,
     editor: EditorMemory,
@@ -175,13 +174,13 @@ impl App {
         metadata.shares().limit_memory(options.held_bytes);
         let stamp_clock = time_bounds::stamp_clock(Arc::clone(&clock), metadata.clone());
         let authenticator = Authenticator::new(stamp_clock, random.as_ref());
-        let connectors = Connectors::new(random.as_ref());
+        let connectors = Self::new_connectors(random.as_ref());
         let failed_uploads = FailedUploads::new(random.as_ref());
         let memory = WorkingMemory::new(&options);
         let parts = ServiceParts { metadata, chunks, node, clock, random };
         let service = Service::from_parts(parts, memory.results.clone(), options.batches_bytes);
         let refusals = Refusals::new(service.clone());
-        let thumbnails = Thumbnails::new(service.clone());
+        let thumbnails = Self::new_thumbnails(service.clone());
         let inner = AppState {
             service,
             authenticator,
@@ -235,7 +234,7 @@ impl App {
             || self.options().public_url.as_ref().is_some_and(|url| url.starts_with("https://"))
     }
 
-    pub(crate) fn connectors(&self) -> &Connectors {
+    pub(crate) fn connectors(&self) -> &<Self as WithConnectors>::Connectors {
         &self.inner.connectors
     }
 
@@ -340,7 +339,7 @@ impl App {
         &self.inner.failed_uploads
     }
 
-    pub(crate) fn thumbnails(&self) -> &Thumbnails {
+    pub(crate) fn thumbnails(&self) -> &<Self as WithThumbnails>::Thumbnails {
         &self.inner.thumbnails
     }
 

@@ -13,7 +13,7 @@ mod labels;
 mod ldap;
 mod matching;
 mod oidc;
-pub(crate) mod passwords;
+mod passwords;
 mod person;
 mod recreated;
 mod refused;
@@ -28,6 +28,7 @@ mod turns;
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{ConnectorRecord, UserRecord};
@@ -35,16 +36,18 @@ use skep_metadata::wire::meta::v1::{ConnectorRecord, UserRecord};
 use self::error::ConnectorError;
 pub(crate) use self::error::OUTAGE;
 use self::settings::ConnectorSettings;
+use crate::app::App;
+use crate::app::features::{DirectoryCheck, PasswordUse, WithConnectors};
+use crate::auth::resealing::CONNECTOR_PURPOSE;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::Random;
 use crate::ports::outside::{OutsideServer, contain, error_line};
+use crate::request::context::RequestContext;
 use crate::secret::Secret;
 use crate::service::Service;
 
-pub(crate) const SECRET_PURPOSE: &str = "secret of a connector";
 const MINUTE_MICROS: u64 = 60_000_000;
-const DAY_MICROS: u64 = 24 * 60 * MINUTE_MICROS;
 
 /// The caches and queues that all sign-ins through connectors share on a node.
 pub(crate) struct Connectors {
@@ -54,14 +57,37 @@ pub(crate) struct Connectors {
     directory_turns: turns::ConnectorTurns,
 }
 
-impl Connectors {
-    pub(crate) fn new(random: &dyn Random) -> Self {
-        Self {
+impl WithConnectors for App {
+    type Connectors = Connectors;
+
+    fn new_connectors(random: &dyn Random) -> Connectors {
+        Connectors {
             passwords: passwords::DirectoryPasswords::new(random),
             providers: code_flow::KnownProviders::default(),
             servers: servers::DirectoryServers::default(),
             directory_turns: turns::ConnectorTurns::default(),
         }
+    }
+
+    fn ask_directory<'a>(
+        &'a self,
+        view: &'a SystemView,
+        login: &str,
+        password: &'a Secret,
+        purpose: PasswordUse,
+        context: &'a RequestContext,
+    ) -> Result<Option<DirectoryCheck<'a>>, Failure> {
+        let sign_in =
+            passwords::DirectorySignIn::of(self, view, login, password, purpose, context)?;
+        Ok(sign_in.map(|it| it.check().boxed()))
+    }
+
+    fn is_in_directory(view: &SystemView, user: &UserRecord) -> Result<bool, Failure> {
+        Ok(Connector::of_user(view, user)?.is_some_and(|it| it.settings.is_directory()))
+    }
+
+    fn sync_due_connectors(&self) -> BoxFuture<'_, Result<(), Failure>> {
+        sync::run_due(self.service()).boxed()
     }
 }
 
@@ -137,7 +163,7 @@ impl Connector {
     }
 
     fn secret(&self, service: &Service) -> Result<Secret, Failure> {
-        let bytes = service.unseal_stored(SECRET_PURPOSE, &self.record.secret_sealed)?;
+        let bytes = service.unseal_stored(CONNECTOR_PURPOSE, &self.record.secret_sealed)?;
         Ok(Secret::new(String::from_utf8_lossy(&bytes).into_owned()))
     }
 }
@@ -150,20 +176,4 @@ async fn contained<T>(
     requests: ConnectorRequests<'_, T>,
 ) -> Result<T, ConnectorError> {
     contain(wait, requests).await?
-}
-
-/// Refuses the tokens of a user whose connector is gone, or has not confirmed them for too long.
-pub(crate) fn check_confirmed(
-    view: &SystemView,
-    user: &UserRecord,
-    now_micros: u64,
-) -> Result<(), Failure> {
-    let Some(link) = &user.connected else { return Ok(()) };
-    let silent_days = now_micros.saturating_sub(link.checked_at) / DAY_MICROS;
-    let why = match view.connector(&link.connector)?.map(|record| u64::from(record.token_days)) {
-        Some(days) if days == 0 || silent_days < days => return Ok(()),
-        Some(_) => "sign in on the web page, and your tokens and keys will work again",
-        None => "the connector of this account was deleted; ask an administrator",
-    };
-    Err(Failure::new(ErrorCode::Unauthorized, why))
 }

@@ -19,6 +19,8 @@ use skep_raft::workers::WorkerName;
 use tokio::time::timeout;
 
 use self::converters::Converters;
+use crate::app::App;
+use crate::app::features::WithThumbnails;
 use crate::byte_cache::ByteCache;
 use crate::converter::renderer::Renderer;
 use crate::converter::tiff::DrawnPage;
@@ -75,12 +77,16 @@ fn is_too_large(name: &str, size: u64) -> bool {
         && Renderer::of_extension(&extension_of(name)) != Some(Renderer::Video)
 }
 
-impl Thumbnails {
-    pub(crate) fn new(service: Service) -> Self {
-        let converters = Converters::at_most(service.node().converters_max());
-        Self { service, converters, made: ByteCache::new(limits::THUMBNAILS_KEPT_BYTES) }
-    }
+impl WithThumbnails for App {
+    type Thumbnails = Thumbnails;
 
+    fn new_thumbnails(service: Service) -> Thumbnails {
+        let converters = Converters::at_most(service.node().converters_max());
+        Thumbnails { service, converters, made: ByteCache::new(limits::THUMBNAILS_KEPT_BYTES) }
+    }
+}
+
+impl Thumbnails {
     /// Returns the image, scaled down to fit a square of `pixels`.
     pub(crate) async fn of(
         &self,

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use skep_admission::out_of_line;
 use skep_metadata::state::rights::Facts;
@@ -13,6 +12,7 @@ use skep_placement::ids::RecordId;
 use skep_raft::workers::WorkerName;
 use tokio_util::sync::CancellationToken;
 
+use super::features::WithConnectors;
 use super::{App, Caller};
 use crate::auth::authenticator::SignedIn;
 use crate::error_code::Failure;
@@ -72,7 +72,7 @@ impl App {
     /// # Errors
     /// A directory cannot be read, or unusually many people seem to have left it.
     pub async fn sync_connectors(&self) -> Result<(), Failure> {
-        crate::connectors::sync::run_due(self.service()).boxed().await
+        self.sync_due_connectors().await
     }
 
     /// Returns a caller that acts for a user outside a request, so it has no address and no client.

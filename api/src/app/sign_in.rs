@@ -1,16 +1,14 @@
 //! The callers that have no token: people in the middle of signing in, and operators.
 
-use futures_util::FutureExt;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{TokenKind, UserRecord};
 
+use super::features::{PasswordUse, WithConnectors};
 use super::{App, Caller};
 use crate::auth::authenticator::{SignInContext, SignedIn};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::auth::ticket::{self, Ticket};
 use crate::auth::{steps, time_bounds};
-use crate::connectors::check_confirmed;
-use crate::connectors::passwords::{DirectorySignIn, PasswordUse};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::{OperatorCall, RequestContext};
@@ -46,11 +44,8 @@ impl App {
         purpose: PasswordUse,
         context: &RequestContext,
     ) -> Result<(SignedIn, SystemView), Failure> {
-        if let Some(directory) =
-            DirectorySignIn::of(self, &view, login, password, purpose, context)?
-        {
-            // Without the box, this large future would enlarge that of every request.
-            let (user, newer) = directory.check().boxed().await?;
+        if let Some(check) = self.ask_directory(&view, login, password, purpose, context)? {
+            let (user, newer) = check.await?;
             return Ok((SignedIn::by_ticket(&user)?, newer));
         }
         let asking = SignInContext { view: &view, remote: context.remote };
@@ -73,7 +68,7 @@ impl App {
         if !kinds.contains(&record.kind()) || !record.is_valid_ticket(&user, now) {
             return Err(ticket::ended());
         }
-        check_confirmed(&view, &user, now)?;
+        time_bounds::check_confirmed(&view, &user, now)?;
         let caller = self.caller_for(SignedIn::by_ticket(&user)?, view, context).await?;
         Ok((caller, Ticket { secret, record }))
     }

@@ -12,13 +12,13 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::RecordId;
 
-use crate::connectors::SECRET_PURPOSE;
 use crate::ports::Random;
 use crate::service::mail::{MESSAGE_PURPOSE, PASSWORD_PURPOSE, REFRESH_TOKEN_PURPOSE};
 use crate::service::sealing::SealingKey;
 use crate::service::sign_in::{factors, id_token, key_pairs, rsa_key};
 
-/// The purpose of a webhook's secret. It is here because webhooks are in a higher layer.
+// These purposes are here because connectors and webhooks are in a higher layer.
+pub(crate) const CONNECTOR_PURPOSE: &str = "secret of a connector";
 pub(crate) const WEBHOOK_PURPOSE: &str = "secret of a webhook";
 
 /// A change of the sealing key. Its methods return true if the record keeps a secret that the old
@@ -57,7 +57,7 @@ impl Resealer {
 
     /// Reseals a connector's client secret or password.
     pub fn connector(&self, record: &mut ConnectorRecord) -> bool {
-        self.reseal(SECRET_PURPOSE, &mut record.secret_sealed)
+        self.reseal(CONNECTOR_PURPOSE, &mut record.secret_sealed)
     }
 
     /// Reseals the password and the refresh token for the mail server.

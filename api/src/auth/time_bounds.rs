@@ -6,13 +6,15 @@
 use std::sync::Arc;
 
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::WorkspaceRecord;
+use skep_metadata::wire::meta::v1::{UserRecord, WorkspaceRecord};
 use skep_raft::handle::Metadata;
 
 use super::authenticator::{SignedIn, by_token_hash};
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::ports::Clock;
 use crate::service::Service;
+
+pub(crate) const DAY_MICROS: u64 = 86_400_000_000;
 
 /// Returns a clock that keeps up with the stamps by which tokens are dated.
 pub(crate) fn stamp_clock(clock: Arc<dyn Clock>, metadata: Metadata) -> Arc<dyn Clock> {
@@ -48,4 +50,20 @@ pub(crate) fn check_token(
         by_token_hash(view, hash, doubtful)?;
     }
     Ok(())
+}
+
+/// Refuses the tokens of a user whose connector is gone, or has not confirmed them for too long.
+pub(crate) fn check_confirmed(
+    view: &SystemView,
+    user: &UserRecord,
+    now_micros: u64,
+) -> Result<(), Failure> {
+    let Some(link) = &user.connected else { return Ok(()) };
+    let silent_days = now_micros.saturating_sub(link.checked_at) / DAY_MICROS;
+    let why = match view.connector(&link.connector)?.map(|record| u64::from(record.token_days)) {
+        Some(days) if days == 0 || silent_days < days => return Ok(()),
+        Some(_) => "sign in on the web page, and your tokens and keys will work again",
+        None => "the connector of this account was deleted; ask an administrator",
+    };
+    Err(Failure::new(ErrorCode::Unauthorized, why))
 }

@@ -22,6 +22,7 @@ use super::person::OutsidePerson;
 use super::refused::RefusedPasswords;
 use super::{Connector, Connectors};
 use crate::app::App;
+use crate::app::features::PasswordUse;
 use crate::auth::attempts::{Attempts, Pace};
 use crate::auth::authenticator::wrong_password;
 use crate::auth::remembered::{Recall, RememberedPasswords, StoredPassword};
@@ -56,17 +57,6 @@ impl DirectoryPasswords {
     fn users(&self) -> MutexGuard<'_, BTreeMap<String, RecordId>> {
         self.users.lock().expect("no holder of this lock panics")
     }
-}
-
-/// The purpose for which a password was sent.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PasswordUse {
-    /// It comes with every request, so a recent check suffices.
-    Basic,
-    /// It opens a session.
-    SignIn,
-    /// It confirms a change. The login is that of the caller's account, and nobody has typed it.
-    Confirmation,
 }
 
 enum DirectoryVerdict {

@@ -89,7 +89,8 @@ mod tests {
     use futures_util::future::join_all;
 
     use super::{BindVerdict, Random, RefusedPasswords, Secret};
-    use crate::connectors::{DAY_MICROS, MINUTE_MICROS};
+    use crate::auth::time_bounds::DAY_MICROS;
+    use crate::connectors::MINUTE_MICROS;
 
     struct Zeros;
 

@@ -14,8 +14,9 @@ use super::ldap::{DirectoryUse, LdapDirectory, LdapEntry, SoughtName};
 use super::oidc::OpenIdProvider;
 use super::person::{Membership, OutsidePerson, named_role};
 use super::settings::ConnectorSettings;
-use super::{Connector, SECRET_PURPOSE, contained, matching};
+use super::{Connector, contained, matching};
 use crate::app::Caller;
+use crate::auth::resealing::CONNECTOR_PURPOSE;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::secret::Secret;
@@ -70,7 +71,7 @@ impl ConnectorDraft {
         let days = self.settings.token_days.unwrap_or(limits::PROVIDER_TOKEN_DAYS);
         let connector = ConnectorRecord {
             settings_json: serde_json::json!(self.settings).to_string(),
-            secret_sealed: caller.service().seal(SECRET_PURPOSE, secret.expose().as_bytes()),
+            secret_sealed: caller.service().seal(CONNECTOR_PURPOSE, secret.expose().as_bytes()),
             token_days: if self.settings.is_directory() { 0 } else { days },
             ..ConnectorRecord::default()
         };

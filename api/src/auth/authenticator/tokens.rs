@@ -8,7 +8,7 @@ use skep_metadata::wire::meta::v1::{Credential, CredentialKind, TokenKind, Token
 use skep_placement::ids::{RecordId, Stamp};
 
 use super::{AccessSession, IdentityBinding, SignInMethod, SignedIn, identity_of, quota_of};
-use crate::connectors::check_confirmed;
+use crate::auth::time_bounds::check_confirmed;
 use crate::error_code::{ErrorCode, Failure};
 use crate::secret::Secret;
 

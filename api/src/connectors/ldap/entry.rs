@@ -4,7 +4,7 @@ use ldap3::SearchEntry;
 use skep_metadata::state::name::folded_login;
 
 use super::message::ELEMENT_BYTES;
-use crate::connectors::DAY_MICROS;
+use crate::auth::time_bounds::DAY_MICROS;
 
 /// The attributes that show whether an account is closed or locked, and its primary group.
 pub(super) const STATE_ATTRIBUTES: [&str; 8] = [

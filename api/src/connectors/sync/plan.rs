@@ -10,6 +10,7 @@ use skep_metadata::state::name::folded_login;
 use skep_metadata::wire::meta::v1::UserRecord;
 
 use super::ConnectorSyncOptions;
+use crate::auth::time_bounds::DAY_MICROS;
 use crate::connectors::accounts::{ConnectorAccounts, suspension_problem};
 use crate::connectors::error::ConnectorError;
 use crate::connectors::labels::RoleLabels;
@@ -17,7 +18,7 @@ use crate::connectors::ldap::{DirectoryUse, LdapDirectory};
 use crate::connectors::person::{Membership, OutsidePerson, one_line};
 use crate::connectors::recreated::RolesByGroup;
 use crate::connectors::statement::Statement;
-use crate::connectors::{DAY_MICROS, contained, matching};
+use crate::connectors::{contained, matching};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::ports::outside::OutsideServer;

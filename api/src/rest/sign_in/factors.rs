@@ -10,11 +10,11 @@ use utoipa::ToSchema;
 
 use super::{AccountQuery, account, done, uuid_of};
 use crate::app::Caller;
+use crate::app::features::PasswordUse;
 use crate::auth::rights::ChangeAccount;
 use crate::auth::totp::Seed;
 use crate::auth::{steps, token};
 use crate::connectors::Connector;
-use crate::connectors::passwords::PasswordUse;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};

@@ -8,7 +8,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{DatasourceId, RecordId};
 
-use super::{shown, worker};
+use super::shown;
 use crate::app::App;
 use crate::error_code::Failure;
 use crate::limits;

@@ -14,7 +14,8 @@ use skep_metadata::wire::meta::v1::{UserProfile, UserRecord};
 use skep_placement::ids::RecordId;
 
 use super::{Viewer, check_label, forbidden, malformed, require};
-use crate::connectors::Connector;
+use crate::app::App;
+use crate::app::features::WithConnectors;
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::field_names::check_attribute;
 use crate::service::language::Language;
@@ -86,8 +87,7 @@ pub(crate) fn shown(
         show(sees_state && quota != 0, name, &quota.to_string());
     }
     if let Some(link) = user.connected.as_ref().filter(|_| sees_state) {
-        let connector = Connector::of_user(&viewer.view, user)?;
-        let is_directory = connector.is_some_and(|it| it.settings.is_directory());
+        let is_directory = App::is_in_directory(&viewer.view, user)?;
         show(true, CONNECTOR, &link.connector);
         show(true, CONNECTOR_KIND, if is_directory { "directory" } else { "provider" });
     }

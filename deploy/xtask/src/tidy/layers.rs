@@ -20,8 +20,17 @@ const LAYERS: [&[&str]; 6] = [
         "request",
         "secret",
     ],
-    &["app", "auth", "connectors", "search", "service", "thumbnails"],
-    &["exchange", "office", "scanning", "spreading", "undo", "webhooks"],
+    &["app", "auth", "search", "service"],
+    &[
+        "connectors",
+        "exchange",
+        "office",
+        "scanning",
+        "spreading",
+        "thumbnails",
+        "undo",
+        "webhooks",
+    ],
     PROTOCOLS,
     &["pages", "sync"],
     &["server"],
@@ -129,6 +138,8 @@ mod tests {
             ("exchange/wire.rs", "use super::super::dav;"),
             ("app.rs", "mod tests { use super::super::rest; }"),
             ("app.rs", "use crate::health;"),
+            ("service/a.rs", "use crate::connectors::Connector;"),
+            ("app.rs", "use crate::thumbnails::Thumbnails;"),
             ("ftp.rs", ""),
         ] {
             assert_eq!(count(path, text), 1, "{path}: {text}");
