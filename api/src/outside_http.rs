@@ -8,7 +8,7 @@ use reqwest::redirect::Policy;
 use reqwest::{Client, ClientBuilder, Response, Url};
 use rustls::ClientConfig;
 
-/// Whether requests pass the proxy that the environment names.
+/// Says whether requests pass the proxy that the environment names.
 #[derive(Clone, Copy)]
 pub(crate) enum Proxy<'a> {
     Never,

@@ -1,5 +1,5 @@
-//! What [`App`](super::App) needs from connectors and thumbnails. They are in a higher layer, so
-//! they implement these traits for it, and nothing in this layer imports them.
+//! The services that [`App`](super::App) needs from connectors and thumbnails. Both are in a higher
+//! layer, so they implement these traits for it, and nothing in this layer imports them.
 
 use futures_util::future::BoxFuture;
 use skep_metadata::system_view::SystemView;

@@ -50,7 +50,7 @@ impl UndoWork for ClaimedJob {
 /// The right to take the steps of a page, or the reason why it is missing.
 type PageProof = Result<Authorized<WriteTree, Place>, Failure>;
 
-/// What follows a failed batch.
+/// The step that follows a failed batch.
 #[derive(PartialEq, Eq)]
 enum NextStep {
     PlanAgain,

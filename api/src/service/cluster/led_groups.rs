@@ -8,7 +8,7 @@ use skep_raft::workers::WorkerName;
 use crate::error_code::Failure;
 use crate::service::Service;
 
-/// What is left of a worker's task in one datasource after a step.
+/// The work that is left in one datasource after a step.
 pub(crate) enum WorkLeft {
     /// More is waiting.
     Behind,
