@@ -5,7 +5,7 @@ use http::Request;
 use serde_json::{Value, json};
 use skep_api::service::paths::instant;
 
-use crate::harness::{Node, TestResponse, now_micros};
+use crate::harness::{By, Node, TestResponse, now_micros};
 use crate::people_fixtures::{Person, column, text_of};
 
 mod acl;
@@ -140,19 +140,17 @@ pub(crate) fn request(token: &str, method: &str, uri: &str, extra: &str) -> Requ
     const PATCH: &str = "<propertyupdate xmlns='DAV:'><set><prop><x xmlns='urn:x'>1</x></prop>\
                          </set></propertyupdate>";
     const NO_LOCK: &str = "<opaquelocktoken:07070707-0707-0707-0707-070707070707>";
-    let mut request = Request::builder().method(method).uri(uri).header("host", "here");
-    if !token.is_empty() {
-        request = request.header("authorization", format!("Bearer {token}"));
-    }
+    let who = if token.is_empty() { By::Stranger } else { By::Token(token) };
+    let request = who.request(method, uri).here();
     let (request, body) = match method {
-        "COPY" | "MOVE" => (request.header("destination", format!("/dav/{extra}")), ""),
+        "COPY" | "MOVE" => (request.header("destination", &format!("/dav/{extra}")), ""),
         "PROPFIND" => (request.header("depth", "1"), extra),
         "UNLOCK" => (request.header("lock-token", NO_LOCK), ""),
         "LOCK" => (request, LOCK),
         "PROPPATCH" => (request, PATCH),
-        _ => (request.header("content-length", extra.len()), extra),
+        _ => (request.header("content-length", &extra.len().to_string()), extra),
     };
-    request.body(Body::from(body.to_owned())).expect("a request")
+    request.body(body.to_owned()).build()
 }
 
 /// Returns the present instant as clients write it.

@@ -9,8 +9,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
@@ -49,6 +47,7 @@ use self::test_clock::TestClock;
 mod counted_rows;
 mod peer;
 mod port;
+mod request;
 pub(crate) mod shortcuts;
 mod spread;
 mod stalling_stores;
@@ -56,6 +55,7 @@ pub(crate) mod stand_in_editor;
 mod test_clock;
 
 pub(crate) use port::FakePort;
+pub(crate) use request::By;
 
 pub(crate) const PASSWORD: &str = "correct horse";
 /// The hash of [`PASSWORD`], which is slow to compute.
@@ -522,16 +522,7 @@ impl Node {
         headers: &[(&str, &str)],
         body: impl Into<Body>,
     ) -> TestResponse {
-        let basic = STANDARD.encode(format!("admin:{PASSWORD}"));
-        let mut request = Request::builder()
-            .method(method)
-            .uri(path)
-            .header("authorization", format!("Basic {basic}"))
-            .header("host", "here");
-        for (name, value) in headers {
-            request = request.header(*name, value.as_bytes());
-        }
-        self.send(request.body(body.into()).expect("a request")).await
+        By::Login("admin").request(method, path).here().headers(headers).body(body).send(self).await
     }
 
     /// Sends a REST request with a bearer token.
@@ -542,12 +533,7 @@ impl Node {
         path: &str,
         body: &Value,
     ) -> TestResponse {
-        let body = if body.is_null() { Body::empty() } else { Body::from(body.to_string()) };
-        let request = Request::builder()
-            .method(method)
-            .uri(path)
-            .header("authorization", format!("Bearer {token}"));
-        self.send(request.body(body).expect("a request")).await
+        By::Token(token).request(method, path).json(body).send(self).await
     }
 
     /// Returns a new session token for the administrator.

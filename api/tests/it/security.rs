@@ -11,13 +11,9 @@ mod merges;
 mod rest_downloads;
 mod strangers;
 
-use std::net::SocketAddr;
-
-use axum::body::Body;
-use http::Request;
 use serde_json::{Value, json};
 
-use crate::harness::{Node, TestResponse};
+use crate::harness::{By, Node, TestResponse};
 use crate::people_fixtures::{Person, text_of};
 
 const OFFICE: &str = "10.1.2.3";
@@ -40,21 +36,16 @@ impl Office {
     async fn send(&self, address: &str, who: &Person, line: &str, body: &str) -> TestResponse {
         let line = line.replace('~', "/dav/common-files");
         let words: Vec<&str> = line.split(' ').collect();
-        let mut request = Request::builder()
-            .method(words[0])
-            .uri(words[1])
-            .header("host", "here")
-            .header("user-agent", "=tester")
-            .header("x-forwarded-for", OFFICE)
-            .header("authorization", format!("Bearer {}", who.token))
-            .extension(SocketAddr::new(address.parse().expect("an address"), 1));
-        if let Some(destination) = words.get(2) {
-            request = request.header("destination", *destination);
-        }
-        if words[0] == "PROPFIND" {
-            request = request.header("depth", "1");
-        }
-        self.node.send(request.body(Body::from(body.to_owned())).expect("a request")).await
+        By::Token(&who.token)
+            .request(words[0], words[1])
+            .here()
+            .remote(address)
+            .headers(&[("user-agent", "=tester"), ("x-forwarded-for", OFFICE)])
+            .header_if("destination", words.get(2).copied())
+            .header_if("depth", (words[0] == "PROPFIND").then_some("1"))
+            .body(body.to_owned())
+            .send(&self.node)
+            .await
     }
 
     /// Sends requests from the office, and compares the status of each.

@@ -1,10 +1,8 @@
 //! Creates cells and public links for tests, and visits links as a stranger.
 
-use axum::body::Body;
-use http::Request;
 use serde_json::{Map, Value, json};
 
-use crate::harness::{Node, TestResponse};
+use crate::harness::{By, Node, TestResponse};
 
 /// Builds the row of one member. `rights` is `r`, `w` or `rw`.
 pub(crate) fn member(role: &str, rights: &str) -> Value {
@@ -78,10 +76,7 @@ impl Node {
         headers: &[(&str, &str)],
         body: &str,
     ) -> TestResponse {
-        let mut request = Request::builder().method(method).uri(path).header("host", "here");
-        for (name, value) in headers {
-            request = request.header(*name, value.as_bytes());
-        }
-        self.send(request.body(Body::from(body.to_owned())).expect("a request")).await
+        let request = By::Stranger.request(method, path).here().headers(headers);
+        request.body(body.to_owned()).send(self).await
     }
 }

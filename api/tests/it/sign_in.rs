@@ -14,14 +14,12 @@ mod sessions;
 pub(crate) mod smtp;
 mod tokens;
 
-use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use http::Request;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-use crate::harness::{Node, PASSWORD, TestResponse};
+use crate::harness::{By, Node, PASSWORD, TestResponse};
 
 type Fields<'a> = &'a [(&'a str, &'a str)];
 
@@ -30,15 +28,11 @@ const ADMIN: Fields<'static> = &[("login", "admin"), ("password", PASSWORD)];
 /// Sends a request such as `GET /login`, as a browser would.
 async fn browse(node: &Node, call: &str, headers: Fields<'_>, body: String) -> TestResponse {
     let (method, path) = call.split_once(' ').expect("a method and a path");
-    let mut request = Request::builder()
-        .method(method)
-        .uri(path)
-        .header("host", "here")
+    let request = By::Stranger
+        .request(method, path)
+        .here()
         .header("content-type", "application/x-www-form-urlencoded");
-    for (name, value) in headers {
-        request = request.header(*name, value.as_bytes());
-    }
-    node.send(request.body(Body::from(body)).expect("a request")).await
+    request.headers(headers).body(body).send(node).await
 }
 
 async fn visit(node: &Node, path: &str) -> TestResponse {

@@ -3,9 +3,6 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use http::Request;
 use serde_json::{Value, json};
 use skep_api::service::jobs::worker::Worker;
 use skep_metadata::system_view::JobFilter;
@@ -16,7 +13,7 @@ use skep_placement::ids::{GroupId, NodeId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::harness::{Node, PASSWORD, TestResponse};
+use crate::harness::{By, Node, PASSWORD, TestResponse};
 
 const EXCLUSIVE: &str = "<?xml version=\"1.0\"?><D:lockinfo xmlns:D=\"DAV:\"><D:lockscope>\
     <D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype><D:owner>\
@@ -51,16 +48,13 @@ impl<'a> Bob<'a> {
         headers: &[(&str, &str)],
         body: impl Into<Body>,
     ) -> TestResponse {
-        let basic = STANDARD.encode(format!("bob:{PASSWORD}"));
-        let mut request = Request::builder()
-            .method(method)
-            .uri(path)
-            .header("authorization", format!("Basic {basic}"))
-            .header("host", "here");
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        self.node.send(request.body(body.into()).expect("a request")).await
+        By::Login("bob")
+            .request(method, path)
+            .here()
+            .headers(headers)
+            .body(body)
+            .send(self.node)
+            .await
     }
 }
 

@@ -3,8 +3,8 @@
 use axum::body::Body;
 use serde_json::{Value, json};
 
-use crate::harness::Node;
 use crate::harness::shortcuts::now;
+use crate::harness::{By, Node};
 
 /// Creates a file with three versions. Returns its id and the version ids, newest first.
 async fn three(node: &Node, token: &str) -> (String, Vec<String>) {
@@ -166,14 +166,8 @@ async fn deleted_versions_return_410_and_unknown_ones_404() {
 
 /// Sends a POST request with an idempotency key.
 async fn repeatable(node: &Node, token: &str, path: &str, key: &str, body: &Value) -> (u16, Value) {
-    let request = http::Request::builder()
-        .method("POST")
-        .uri(path)
-        .header("authorization", format!("Bearer {token}"))
-        .header("idempotency-key", key)
-        .body(Body::from(body.to_string()))
-        .expect("a request");
-    let answer = node.send(request).await;
+    let request = By::Token(token).request("POST", path).header("idempotency-key", key);
+    let answer = request.body(body.to_string()).send(node).await;
     (answer.status.as_u16(), answer.json())
 }
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use skep_api::app::AppOptions;
 use skep_placement::ids::GroupId;
 
-use crate::harness::{Node, PASSWORD};
+use crate::harness::{By, Node, PASSWORD};
 
 async fn user(node: &Node, token: &str, login: &str) -> Value {
     node.rest(token, "GET", &format!("/a/user/{login}"), &Value::Null).await.json()
@@ -138,15 +138,9 @@ async fn scoped_token_writes_only_with_write_scope() {
 
 /// Signs in from `address` and returns the status code.
 async fn sign_in(node: &Node, login: &str, password: &str, address: [u8; 4]) -> u16 {
-    let body = json!({"AuthInfo": {"type": "credentials", "login": login, "password": password}})
-        .to_string();
-    let mut request = Request::builder()
-        .method("POST")
-        .uri("/a/frontend/session")
-        .body(Body::from(body))
-        .expect("a request");
-    request.extensions_mut().insert(SocketAddr::from((address, 4_711)));
-    node.send(request).await.status.as_u16()
+    let body = json!({"AuthInfo": {"type": "credentials", "login": login, "password": password}});
+    let request = By::Stranger.request("POST", "/a/frontend/session").json(&body);
+    request.remote(&std::net::IpAddr::from(address).to_string()).send(node).await.status.as_u16()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

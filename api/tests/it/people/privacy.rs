@@ -1,24 +1,14 @@
 //! Tests that a workspace's files are visible only to users with rights on it. This must hold for
 //! every protocol, however the workspace was created.
 
-use axum::body::Body;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use http::Request;
 use serde_json::{Value, json};
 
-use crate::harness::{Node, PASSWORD};
+use crate::harness::{By, Node};
 
 /// Sends a WebDAV request as `login`, and returns the status and body.
 async fn dav(node: &Node, login: &str, method: &str, path: &str) -> (u16, String) {
-    let basic = STANDARD.encode(format!("{login}:{PASSWORD}"));
-    let request = Request::builder()
-        .method(method)
-        .uri(path)
-        .header("authorization", format!("Basic {basic}"))
-        .header("host", "here");
     let answer =
-        node.send(request.header("depth", "1").body(Body::empty()).expect("a request")).await;
+        By::Login(login).request(method, path).here().header("depth", "1").send(node).await;
     (answer.status.as_u16(), answer.text())
 }
 

@@ -6,7 +6,7 @@ use axum::body::Body;
 use http::Request;
 use serde_json::{Value, json};
 
-use crate::harness::{Node, PASSWORD};
+use crate::harness::{By, Node, PASSWORD};
 use crate::people_fixtures::{column, text_of};
 
 const CEC: &str = "linux/amd64 go1.23 github.com/pydio/cells-client@v4.4.0";
@@ -15,14 +15,9 @@ const ANDROID: &str = "Android/Pydio-3.1/200/com.pydio.android.Client";
 
 async fn send(node: &Node, agent: &str, call: &str, body: Value) -> (u16, Value) {
     let (method, path) = call.split_once(' ').expect("a method and a path");
-    let request = Request::builder()
-        .method(method)
-        .uri(path)
-        .header("authorization", format!("Bearer {}", node.admin().await.token))
-        .header("content-type", "application/json")
-        .header("user-agent", agent);
-    let body = if body.is_null() { Body::empty() } else { Body::from(body.to_string()) };
-    let answer = node.send(request.body(body).expect("a request")).await;
+    let request = By::Token(&node.admin().await.token).request(method, path).json(&body);
+    let headers = [("content-type", "application/json"), ("user-agent", agent)];
+    let answer = request.headers(&headers).send(node).await;
     (answer.status.as_u16(), answer.json())
 }
 

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream};
 use futures_util::StreamExt;
-use http::Request;
 use serde_json::{Value, json};
 use skep_api::server::{Drained, ServerOptions, serve};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -12,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::harness::{Node, TestResponse};
+use crate::harness::{By, Node, TestResponse};
 
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -328,13 +327,9 @@ struct Events {
 
 impl Events {
     async fn open(node: &Node, token: &str, query: &str, last: Option<&str>) -> Self {
-        let request = Request::builder()
-            .uri(format!("/a/changes?workspace=common-files{query}"))
-            .header("accept", "text/event-stream");
-        let request = request.header("authorization", format!("Bearer {token}"));
-        let request =
-            if let Some(last) = last { request.header("last-event-id", last) } else { request };
-        let response = node.open(request.body(Body::empty()).expect("a request")).await;
+        let uri = format!("/a/changes?workspace=common-files{query}");
+        let request = By::Token(token).request("GET", &uri).header("accept", "text/event-stream");
+        let response = request.header_if("last-event-id", last).open(node).await;
         assert_eq!(response.status(), 200, "{query}");
         assert_eq!(
             response.headers()["content-type"],

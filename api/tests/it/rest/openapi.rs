@@ -5,11 +5,9 @@ mod validity;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use axum::body::Body;
-use http::Request;
 use serde_json::{Value, json};
 
-use crate::harness::Node;
+use crate::harness::{By, Node};
 
 const METHODS: [&str; 7] = ["get", "put", "post", "delete", "patch", "head", "options"];
 
@@ -35,9 +33,7 @@ fn described(document: &Value) -> BTreeSet<(String, String)> {
 }
 
 async fn document(node: &Node) -> Value {
-    node.send(Request::builder().uri("/openapi.json").body(Body::empty()).expect("a request"))
-        .await
-        .json()
+    By::Stranger.request("GET", "/openapi.json").send(node).await.json()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

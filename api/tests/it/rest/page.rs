@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
-use http::Request;
 use serde_json::{Value, json};
 use skep_placement::ids::NodeId;
 
-use crate::harness::{FakePort, Node, TestResponse};
+use crate::harness::{By, FakePort, Node, TestResponse};
 
 async fn put(node: &Node, path: &str, text: &'static str) -> TestResponse {
     node.dav("PUT", &format!("/a/skep/files/common-files/{path}"), &[], text).await
 }
 
 async fn anonymous(node: &Node, url: &str) -> TestResponse {
-    node.send(Request::builder().uri(url).body(Body::empty()).expect("a request")).await
+    By::Stranger.request("GET", url).send(node).await
 }
 
 async fn listed(node: &Node, path: &str) -> Vec<Value> {

@@ -6,7 +6,6 @@ use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::stream;
-use http::Request;
 use proptest::collection::vec;
 use proptest::sample::select;
 use proptest::strategy::{Strategy, ValueTree};
@@ -15,7 +14,7 @@ use ring::hmac;
 use serde_json::{Value, json};
 
 use super::{Office, request, texts_of};
-use crate::harness::TestResponse;
+use crate::harness::{By, TestResponse};
 use crate::people_fixtures::text_of;
 
 const POLICY: &str = r#"{"expiration": "2999-01-01T00:00:00.000Z", "conditions": [
@@ -96,11 +95,12 @@ impl FormSite {
     }
 
     async fn post(&self, body: Body) -> TestResponse {
-        let request = Request::post("/common-files")
-            .header("host", "here")
+        let request = By::Stranger
+            .request("POST", "/common-files")
+            .here()
             .header("x-amz-meta-unsigned", "1")
             .header("content-type", "multipart/form-data; charset=utf-8; boundary=\"edge\"");
-        self.office.node.send(request.body(body).expect("a request")).await
+        request.body(body).send(&self.office.node).await
     }
 
     async fn stored(&self) -> TestResponse {

@@ -2,20 +2,18 @@
 
 use axum::body::{Body, BodyDataStream, to_bytes};
 use futures_util::StreamExt;
-use http::Request;
 use skep_api::limits::METADATA_WAIT;
 use skep_placement::ids::GroupId;
 use tokio::time::timeout;
 
-use crate::harness::Node;
+use crate::harness::{By, Node};
 
 /// Starts a download, and then changes a right, so that a check of the download is due.
 async fn start_download(node: &Node, path: &str) -> BodyDataStream {
     let token = node.token().await;
     node.mkdir("common-files/d").await;
     node.write("common-files/d/a", &"x".repeat(100_000)).await;
-    let request = Request::get(path).header("authorization", format!("Bearer {token}"));
-    let response = node.open(request.body(Body::empty()).expect("a request")).await;
+    let response = By::Token(&token).request("GET", path).open(node).await;
     assert_eq!(response.status(), 200, "the download starts");
     let link = node.create_link(&token, "common-files/d", &["Preview"]).await;
     let path = format!("/a/share/link/{}", link.uuid);

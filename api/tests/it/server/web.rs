@@ -2,10 +2,9 @@
 //! out.
 
 use axum::body::Body;
-use http::Request;
 use skep_api::app::AppOptions;
 
-use crate::harness::{Node, PASSWORD, TestResponse};
+use crate::harness::{By, Node, PASSWORD, TestResponse};
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -17,13 +16,8 @@ async fn send(
     kind: &str,
     body: impl Into<Body>,
 ) -> TestResponse {
-    let request = Request::builder()
-        .method(method)
-        .uri(path)
-        .header("cookie", cookie)
-        .header("content-type", kind)
-        .header("host", "here");
-    node.send(request.body(body.into()).expect("a request")).await
+    let headers = [("cookie", cookie), ("content-type", kind)];
+    By::Stranger.request(method, path).here().headers(&headers).body(body).send(node).await
 }
 
 fn proof_of(page: &str) -> String {

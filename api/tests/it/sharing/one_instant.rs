@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::body::{Body, to_bytes};
 use bytes::Bytes;
-use http::Request;
 use serde_json::{Value, json};
 use zip::ZipArchive;
 
 use super::{Office, PLAN, PLANS};
+use crate::harness::By;
 use crate::people_fixtures::Person;
 
 impl Office {
@@ -26,11 +26,8 @@ impl Office {
 
     /// Starts a request. The server has read only its first page until the body is read.
     async fn begin(&self, who: Option<&Person>, method: &str, uri: &str) -> Body {
-        let mut request = Request::builder().method(method).uri(uri).header("depth", "1");
-        if let Some(who) = who {
-            request = request.header("authorization", format!("Bearer {}", who.token));
-        }
-        let response = self.node.open(request.body(Body::empty()).expect("valid input")).await;
+        let who = who.map_or(By::Stranger, |who| By::Token(&who.token));
+        let response = who.request(method, uri).header("depth", "1").open(&self.node).await;
         assert!(response.status().is_success(), "{uri}: {}", response.status());
         response.into_body()
     }

@@ -9,6 +9,7 @@ use http::Request;
 use serde_json::json;
 
 use super::{Office, PLAN, PLANS};
+use crate::harness::By;
 use crate::people_fixtures::text_of;
 
 /// The first attempt teaches the guess. A stalled process fetches its ids again, so there are more.
@@ -22,19 +23,15 @@ async fn open() -> Office {
 /// Builds a request from `METHOD target [name=header]... [body]`.
 fn request(token: &str, line: &str) -> Request<Body> {
     let mut words = line.split_whitespace().peekable();
-    let mut request = Request::builder()
-        .method(words.next().expect("a method"))
-        .uri(words.next().expect("a path"))
-        .header("host", "here");
-    if !line.contains(" /public/") {
-        request = request.header("authorization", format!("Bearer {token}"));
-    }
+    let who = if line.contains(" /public/") { By::Stranger } else { By::Token(token) };
+    let method = words.next().expect("a method");
+    let mut request = who.request(method, words.next().expect("a path")).here();
     while let Some(header) = words.next_if(|word| word.contains('=')) {
         let (name, value) = header.split_once('=').expect("a header");
         request = request.header(name, value);
     }
     let body = words.collect::<Vec<_>>().join(" ").replace("{100K}", &"x".repeat(100 << 10));
-    request.header("content-length", body.len()).body(Body::from(body)).expect("a request")
+    request.header("content-length", &body.len().to_string()).body(body).build()
 }
 
 /// Sends a request as Ana. Returns its status and its calls.

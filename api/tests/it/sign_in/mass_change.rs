@@ -1,24 +1,19 @@
 //! Tests the notice and the mail about a mass deletion or overwrite.
 
-use axum::body::Body;
-use http::Request;
 use serde_json::{Value, json};
 
 use super::mail::{link_in, with_mailbox};
 use super::smtp::SmtpServer;
-use crate::harness::Node;
+use crate::harness::{By, Node};
 use crate::people_fixtures::{Person, column, text_of};
 
 /// The number of other people's files whose loss raises a notice.
 const FILES: usize = 20;
 
 async fn send(node: &Node, who: &Person, method: &str, path: &str) {
-    let body = if method == "PUT" { Body::from(who.login.clone()) } else { Body::empty() };
-    let request = Request::builder()
-        .method(method)
-        .uri(format!("/dav/common-files/{path}"))
-        .header("authorization", format!("Bearer {}", who.token));
-    let answer = node.send(request.body(body).expect("a request")).await;
+    let body = if method == "PUT" { who.login.clone() } else { String::new() };
+    let request = By::Token(&who.token).request(method, &format!("/dav/common-files/{path}"));
+    let answer = request.body(body).send(node).await;
     assert!(answer.status.is_success(), "{path}: {}", answer.text());
 }
 

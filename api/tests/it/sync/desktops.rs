@@ -4,17 +4,14 @@ mod home;
 mod mirrors;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 
-use axum::body::Body;
-use http::Request;
 use serde_json::{Value, json};
 use skep_metadata::wire::meta::v1::operator_command::What;
 use skep_metadata::wire::meta::v1::{ClusterCommand, Command, SetFrozen, command};
 use skep_placement::ids::GroupId;
 
 use crate::access::COMMON;
-use crate::harness::{Node, TestResponse};
+use crate::harness::{By, Node, TestResponse};
 use crate::people_fixtures::{Person, text_of};
 
 const TOP: &str = "/remote.php/webdav/";
@@ -58,22 +55,19 @@ impl<'a> Client<'a> {
     /// Sends `METHOD PATH [DESTINATION]`, with paths below the top of the sync folder.
     async fn send(self, line: &str) -> TestResponse {
         let words: Vec<&str> = line.split(' ').collect();
-        let mut request = Request::builder()
-            .method(words[0])
-            .uri(format!("{TOP}{}", words[1]))
-            .header("host", "here")
+        let destination = words.get(2).map(|path| format!("{TOP}{path}"));
+        let request = By::Token(self.token)
+            .request(words[0], &format!("{TOP}{}", words[1]))
+            .here()
+            .remote(self.address)
             .header("user-agent", self.agent)
-            .header("authorization", format!("Bearer {}", self.token))
-            .extension(SocketAddr::new(self.address.parse().expect("an address"), 1));
-        if let Some(destination) = words.get(2) {
-            request = request.header("destination", format!("{TOP}{destination}"));
-        }
+            .header_if("destination", destination.as_deref());
         let body = match words[0] {
             "PROPFIND" => PROPERTIES,
             "PUT" => "text",
             _ => "",
         };
-        self.node.send(request.body(Body::from(body)).expect("a request")).await
+        request.body(body).send(self.node).await
     }
 
     async fn expect(self, status: u16, lines: &[&str]) {

@@ -10,7 +10,7 @@ use serde_json::json;
 use skep_ports::error_code::ErrorCode;
 
 use super::{CEC, OLD_CEC, ok};
-use crate::harness::{Node, TestResponse};
+use crate::harness::{By, Node, TestResponse};
 
 const FILE: &str = "/dav/common-files/f";
 
@@ -24,11 +24,13 @@ struct Uploader<'a> {
 
 impl Uploader<'_> {
     fn request(&self, length: usize, body: Body) -> Request<Body> {
-        let request = Request::put(format!("/io/common-files/{}?x-id=PutObject", self.name))
-            .header("x-pydio-bearer", self.token)
+        let uri = format!("/io/common-files/{}?x-id=PutObject", self.name);
+        let request = By::Stranger.request("PUT", &uri).header("x-pydio-bearer", self.token);
+        request
             .header("user-agent", self.agent)
-            .header("content-length", length);
-        request.body(body).expect("a request")
+            .header("content-length", &length.to_string())
+            .body(body)
+            .build()
     }
 
     async fn send(&self, length: usize, body: Body) -> TestResponse {

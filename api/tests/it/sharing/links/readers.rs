@@ -6,6 +6,7 @@ use image::{ImageFormat, RgbImage};
 use serde_json::{Value, json};
 
 use super::visitors::cookie;
+use crate::harness::By;
 use crate::shares::TestShare;
 use crate::sharing::{Office, PLANS};
 
@@ -20,10 +21,12 @@ impl Office {
         }
         let mut scan = Cursor::new(Vec::new());
         RgbImage::new(1, 1).write_to(&mut scan, ImageFormat::Tiff).expect("it encodes");
-        let request = http::Request::put(format!("/dav/{PLANS}/scan.tiff"))
-            .header("authorization", format!("Bearer {}", self.ana.token))
-            .body(scan.into_inner().into());
-        assert_eq!(self.node.send(request.expect("a request")).await.status, 201, "the upload");
+        let request = By::Token(&self.ana.token).request("PUT", &format!("/dav/{PLANS}/scan.tiff"));
+        assert_eq!(
+            request.body(scan.into_inner()).send(&self.node).await.status,
+            201,
+            "the upload"
+        );
         self
     }
 
