@@ -4,12 +4,12 @@
 use skep_metadata::wire::meta::v1::outcome::What as Outcome;
 use skep_metadata::wire::meta::v1::{
     Actor, AppendUpload, AuditLine, AuditQuery, AuditRecord, BatchStep, Command, ContentCommand,
-    CreateFolder, DeleteEntry, HoldsStill, Idempotency, IdentityCommand, NoteRefusal, Precondition,
-    Proposal, PruneMeta, TreeBatch, answer, batch_step, command, content_command, identity_command,
-    query, tree_command,
+    CreateFolder, HoldsStill, Idempotency, IdentityCommand, NoteRefusal, Precondition, Proposal,
+    PruneMeta, TreeBatch, answer, batch_step, command, content_command, identity_command, query,
+    tree_command,
 };
 
-use super::group::{Group, path, tree};
+use super::group::{Group, delete_of, path, tree};
 
 /// The retention time of audit lines.
 const KEPT_SECONDS: u64 = 90 * 24 * 3_600;
@@ -72,10 +72,6 @@ fn make(group: &mut Group, at: &str) -> tree_command::What {
     })
 }
 
-fn delete(at: &str) -> DeleteEntry {
-    DeleteEntry { path: path(at), permanently: true, ..DeleteEntry::default() }
-}
-
 #[test]
 fn lines_record_actor_address_action_and_subject() {
     let mut group = Group::datasource();
@@ -111,14 +107,14 @@ fn lines_record_actor_address_action_and_subject() {
     );
     assert!(!line.detail.is_empty() && line.stamp > made[0].stamp);
 
-    apply(&mut group, by_alice(tree(tree_command::What::DeleteEntry(delete("/a")))));
+    apply(&mut group, by_alice(tree(tree_command::What::DeleteEntry(delete_of("/a")))));
     let line = lines(&group).remove(2);
     assert_eq!(
         (line.action.as_str(), line.outcome.as_str(), &line.entry),
         ("delete", "done", &entry),
         "the line identifies the deleted entry"
     );
-    apply(&mut group, by_alice(tree(tree_command::What::DeleteEntry(delete("/a")))));
+    apply(&mut group, by_alice(tree(tree_command::What::DeleteEntry(delete_of("/a")))));
     let line = lines(&group).remove(3);
     assert_eq!(
         (line.outcome.as_str(), line.entry.len()),
@@ -153,7 +149,7 @@ fn a_batch_has_a_line_for_each_change_and_one_for_the_step_that_was_refused() {
         holds(true),
         folder(&mut group, "/a"),
         folder(&mut group, "/a/b"),
-        step(batch_step::What::DeleteEntry(delete("/old"))),
+        step(batch_step::What::DeleteEntry(delete_of("/old"))),
     ];
     let batch =
         |steps: Vec<BatchStep>| by_alice(tree(tree_command::What::Batch(TreeBatch { steps })));

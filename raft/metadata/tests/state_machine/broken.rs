@@ -1,7 +1,7 @@
 //! Tests the invariant checker: changing, adding or removing one row must report the right
 //! violation.
 
-use super::group::{Group, content, id, path, put_of, stored, tree};
+use super::group::{Group, content, id, path, put_of, recycle_of, stored, tree};
 use super::pair::ask;
 use prost::Message;
 use skep_metadata::invariants;
@@ -112,13 +112,7 @@ fn add_notes(group: &mut Group) {
 }
 
 fn delete(group: &mut Group, at: &str, permanently: bool) {
-    let delete = DeleteEntry {
-        path: path(at),
-        permanently,
-        recycle_root: path("/"),
-        bin: group.id(),
-        ..DeleteEntry::default()
-    };
+    let delete = DeleteEntry { permanently, ..recycle_of(at, "/", group.id()) };
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
 }
 

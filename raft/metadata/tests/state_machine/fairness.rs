@@ -2,15 +2,15 @@
 
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
-    Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, DeleteEntry, DeleteToken,
-    EndSessions, Idempotency, IdentityCommand, IssuedToken, JobCommand, JobRecord, JobState,
-    LockKind, LocksQuery, MailRecord, MoveEntry, OpenSession, OpenUpload, Proposal, PruneJobs,
-    PutToken, QueueMails, RejectionCode, ReportJob, SetLock, SetMeta, SetPassword, SignInCommand,
-    TokenKind, TokenRecord, TreeBatch, answer, batch_step, command, content_command,
-    identity_command, job_command, new_content, outcome, query, sign_in_command, tree_command,
+    Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, DeleteToken, EndSessions,
+    Idempotency, IdentityCommand, IssuedToken, JobCommand, JobRecord, JobState, LockKind,
+    LocksQuery, MailRecord, OpenSession, OpenUpload, Proposal, PruneJobs, PutToken, QueueMails,
+    RejectionCode, ReportJob, SetLock, SetMeta, SetPassword, SignInCommand, TokenKind, TokenRecord,
+    TreeBatch, answer, batch_step, command, content_command, identity_command, job_command,
+    new_content, outcome, query, sign_in_command, tree_command,
 };
 
-use super::group::{Group, content, id, path, put_of, tree};
+use super::group::{Group, content, delete_of, id, path, put_of, rename_of, tree};
 
 const EVE: u64 = 1;
 const BOB: u64 = 2;
@@ -142,7 +142,7 @@ fn deleting_deep_locks_is_charged_even_if_it_is_rolled_back() {
         let lock = by(EVE, 0, tree(tree_command::What::SetLock(set)));
         assert_eq!(refusals(&mut group, entry([lock])), []);
     }
-    let rename = MoveEntry { from: path("/e"), to: path("/f"), ..MoveEntry::default() };
+    let rename = rename_of("/e", "/f");
     // The second step fails, so the locks stay.
     let steps = vec![BatchStep { what: Some(batch_step::What::MoveEntry(rename)) }; 2];
     let mut batch = by(EVE, 0, tree(tree_command::What::Batch(TreeBatch { steps })));
@@ -276,11 +276,7 @@ fn batch_of(steps: impl Iterator<Item = batch_step::What>) -> Batch {
 }
 
 fn move_step(from: &str, to: &str) -> batch_step::What {
-    batch_step::What::MoveEntry(MoveEntry {
-        from: path(from),
-        to: path(to),
-        ..MoveEntry::default()
-    })
+    batch_step::What::MoveEntry(rename_of(from, to))
 }
 
 #[test]
@@ -310,11 +306,7 @@ fn full_batches_of_ordinary_changes_stay_within_the_limits() {
             let bytes = new_content::From::Inlined(kind[..1].into());
             match kind {
                 "move" => move_step(&first, &second),
-                "delete" => batch_step::What::DeleteEntry(DeleteEntry {
-                    path: path(&second),
-                    permanently: true,
-                    ..DeleteEntry::default()
-                }),
+                "delete" => batch_step::What::DeleteEntry(delete_of(&second)),
                 _ => batch_step::What::PutFile(put_of(&first, group.id(), group.id(), 1, bytes)),
             }
         }));

@@ -11,9 +11,10 @@ use skep_metadata::store::{Direction, Family, MemoryStore, StateStore};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::outcome::What;
 use skep_metadata::wire::meta::v1::{
-    Batch, ChunkList, Code, Command, ContentCommand, Done, EntryPath, ExpireLocks, InstanceId,
-    NewContent, Outcome, Proposal, PutFile, Query, Rejection, RejectionCode, StoredChunk,
-    TreeCommand, answer, command, content_command, new_content, query as asked, tree_command,
+    Batch, ChunkList, Code, Command, ContentCommand, DeleteEntry, Done, EntryPath, ExpireLocks,
+    InstanceId, MoveEntry, NewContent, Outcome, Proposal, PutFile, Query, Rejection, RejectionCode,
+    StoredChunk, TreeCommand, answer, command, content_command, new_content, query as asked,
+    tree_command,
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::DatasourceId;
@@ -193,6 +194,20 @@ pub(crate) fn stored(chunk: u64, length: u32, instance: u64, begun: u64) -> Stor
     }
 }
 
+pub(crate) fn rename_of(from: &str, to: &str) -> MoveEntry {
+    MoveEntry { from: path(from), to: path(to), ..MoveEntry::default() }
+}
+
+/// Returns a permanent deletion.
+pub(crate) fn delete_of(at: &str) -> DeleteEntry {
+    DeleteEntry { path: path(at), permanently: true, ..DeleteEntry::default() }
+}
+
+/// Returns a deletion into the recycle bin of `root`. A new bin gets the id `bin`.
+pub(crate) fn recycle_of(at: &str, root: &str, bin: bytes::Bytes) -> DeleteEntry {
+    DeleteEntry { path: path(at), recycle_root: path(root), bin, ..DeleteEntry::default() }
+}
+
 pub(crate) fn put_of(
     path_text: &str,
     entry: bytes::Bytes,
@@ -240,6 +255,10 @@ impl Group {
     ) -> Result<Done, Rejection> {
         let put = put_of(path, self.id(), self.id(), size, from);
         self.tree(tree_command::What::PutFile(put))
+    }
+
+    pub(crate) fn rename(&mut self, from: &str, to: &str) -> Result<Done, Rejection> {
+        self.tree(tree_command::What::MoveEntry(rename_of(from, to)))
     }
 
     pub(crate) fn mkdir(&mut self, path_text: &str) -> Result<Done, Rejection> {

@@ -3,11 +3,11 @@
 use proptest::prelude::*;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    Actor, Command, CreateFolder, DeleteEntry, Done, ExpireLocks, LockKind, MoveEntry, Proposal,
-    RefreshLock, Rejection, RemoveLock, SetLock, StateList, new_content, outcome,
+    Actor, Command, CreateFolder, Done, ExpireLocks, LockKind, MoveEntry, Proposal, RefreshLock,
+    Rejection, RemoveLock, SetLock, StateList, new_content, outcome,
 };
 
-use super::group::{Group, id, path, put_of, tree};
+use super::group::{Group, delete_of, id, path, put_of, rename_of, tree};
 
 /// The sender of a command (user 1 or 2) and the tokens it presents.
 #[derive(Clone, Default)]
@@ -67,26 +67,11 @@ impl By {
     }
 
     pub(crate) fn delete(self, group: &mut Group, at: &str) -> Result<Done, Rejection> {
-        self.run(
-            group,
-            What::DeleteEntry(DeleteEntry {
-                path: path(at),
-                permanently: true,
-                ..DeleteEntry::default()
-            }),
-        )
+        self.run(group, What::DeleteEntry(delete_of(at)))
     }
 
     pub(crate) fn rename(self, group: &mut Group, from: &str, to: &str) -> Result<Done, Rejection> {
-        self.run(
-            group,
-            What::MoveEntry(MoveEntry {
-                from: path(from),
-                to: path(to),
-                overwrite: true,
-                ..MoveEntry::default()
-            }),
-        )
+        self.run(group, What::MoveEntry(MoveEntry { overwrite: true, ..rename_of(from, to) }))
     }
 
     pub(crate) fn lock(

@@ -1,6 +1,6 @@
 //! Applies the same steps to a group and to the model, and compares the results.
 
-use super::group::{Group, entry_id, id, path, put_of, tree};
+use super::group::{Group, delete_of, entry_id, id, path, put_of, tree};
 use super::model::Model;
 use super::steps::{Place, Step};
 use bytes::Bytes;
@@ -264,11 +264,7 @@ fn batch_step_of(step: &Step, first: u64, model: &Model) -> Option<batch_step::W
                 ..MoveEntry::default()
             })
         }
-        Step::Delete { at } => batch_step::What::DeleteEntry(DeleteEntry {
-            path: path(&text(at)),
-            permanently: true,
-            ..DeleteEntry::default()
-        }),
+        Step::Delete { at } => batch_step::What::DeleteEntry(delete_of(&text(at))),
         Step::Recycle { at } => batch_step::What::DeleteEntry(DeleteEntry {
             path: path(&text(at)),
             recycle_root: path("/"),

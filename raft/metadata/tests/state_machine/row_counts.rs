@@ -12,12 +12,11 @@ use skep_metadata::level::Level;
 use skep_metadata::state::ApplyPosition;
 use skep_metadata::store::{Direction, Family, ReadState, Rows, StateError};
 use skep_metadata::wire::meta::v1::{
-    Actor, Batch, Command, ContentQuery, DeleteEntry, ListQuery, MoveEntry, OpenSession, Origin,
-    Proposal, Query, Saver, SetMeta, StatQuery, answer, command, new_content, outcome, query,
-    tree_command,
+    Actor, Batch, Command, ContentQuery, ListQuery, OpenSession, Origin, Proposal, Query, Saver,
+    SetMeta, StatQuery, answer, command, new_content, outcome, query, tree_command,
 };
 
-use super::group::{Group, id, path, put_of, tree};
+use super::group::{Group, delete_of, id, path, put_of, rename_of, tree};
 
 const EXPECTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/state_machine/row_counts.txt");
 
@@ -102,8 +101,8 @@ fn small_changes_touch_the_listed_rows() {
         let bytes = new_content::From::Inlined(vec![1; 4_096].into());
         tree_command::What::PutFile(put_of(at, group.id(), group.id(), 4_096, bytes))
     };
-    let rename = MoveEntry { from: path("/d/b"), to: path("/d/c"), ..MoveEntry::default() };
-    let delete = DeleteEntry { path: path("/d/c"), permanently: true, ..DeleteEntry::default() };
+    let rename = rename_of("/d/b", "/d/c");
+    let delete = delete_of("/d/c");
     let steps = [
         ("the first upload of a session", put("/d/a")),
         ("upload", put("/d/b")),

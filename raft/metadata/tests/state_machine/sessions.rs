@@ -1,6 +1,6 @@
 //! Tests exactly-once semantics: the rules of the `sessions` model, against the real code.
 
-use super::group::{Group, id, path, tree};
+use super::group::{Group, delete_of, id, path, tree};
 use proptest::collection::vec;
 use proptest::prelude::{any, prop_assert_eq, proptest};
 use skep_metadata::apply::{ApplyError, apply_batch};
@@ -74,11 +74,7 @@ fn a_retry_of_a_rejected_command_gets_the_same_rejection() {
     let refused = send(&mut group, session, 1, 1);
     assert!(matches!(&refused.what, Some(What::Rejection(rejection))
             if rejection.code == i32::from(RejectionCode::AlreadyExists)));
-    let delete = skep_metadata::wire::meta::v1::DeleteEntry {
-        path: path("/f1"),
-        permanently: true,
-        ..Default::default()
-    };
+    let delete = delete_of("/f1");
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
     assert_eq!(
         send(&mut group, session, 1, 1),

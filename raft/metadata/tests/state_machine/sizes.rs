@@ -4,11 +4,11 @@ use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::batch_step::What;
 use skep_metadata::wire::meta::v1::{
     Actor, BatchStep, Command, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, HoldsStill,
-    Layer, MoveEntry, OpenSession, Proposal, Reach, Rejection, RejectionCode, SetMeta, TreeBatch,
-    WalkQuery, answer, command, outcome, query, tree_command,
+    Layer, OpenSession, Proposal, Reach, Rejection, RejectionCode, SetMeta, TreeBatch, WalkQuery,
+    answer, command, outcome, query, tree_command,
 };
 
-use super::group::{Group, code, id, path, tree};
+use super::group::{Group, code, delete_of, id, path, rename_of, tree};
 
 /// Sets a note of the maximum size on each path, in one batch.
 fn set_notes(group: &mut Group, paths: &[&str]) -> Result<Done, Rejection> {
@@ -65,7 +65,7 @@ fn answers_about_a_deep_tree_are_bounded_and_marked_incomplete() {
         };
         assert_eq!(page.more, has_more_pages);
 
-        let delete = DeleteEntry { path: path(&top), permanently: true, ..DeleteEntry::default() };
+        let delete = delete_of(&top);
         group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
         let diff = DiffQuery { path: path("/"), at, ..DiffQuery::default() };
         let answer::What::Diff(page) = group.query(query::What::Diff(diff)) else {
@@ -88,13 +88,7 @@ fn create_nested(group: &mut Group, top: &str, depth: usize) -> Result<Done, Rej
 
 #[test]
 fn folders_cannot_be_nested_without_limit() {
-    let moving = |from: &str, to: &str| {
-        tree_command::What::MoveEntry(MoveEntry {
-            from: path(from),
-            to: path(to),
-            ..MoveEntry::default()
-        })
-    };
+    let moving = |from: &str, to: &str| tree_command::What::MoveEntry(rename_of(from, to));
     let mut group = Group::datasource();
     assert_eq!(code(create_nested(&mut group, "/a", 513)), RejectionCode::LimitReached);
     create_nested(&mut group, "/a", 511).unwrap();

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CreateFolder, HoldsStill, MoveEntry, ParentsPin, PathPin, Precondition,
-    RejectionCode, TreeBatch, batch_step,
+    BatchStep, CreateFolder, HoldsStill, ParentsPin, PathPin, Precondition, RejectionCode,
+    TreeBatch, batch_step,
 };
 
 use super::group::{Group, path};
@@ -14,11 +14,6 @@ fn refusal(group: &mut Group, condition: Precondition) -> Option<RejectionCode> 
     let still = HoldsStill { path: path("a/f"), condition: Some(condition), ..Default::default() };
     let steps = vec![BatchStep { what: Some(batch_step::What::HoldsStill(still)) }];
     group.tree(What::Batch(TreeBatch { steps })).err().map(|rejection| rejection.code())
-}
-
-fn rename(group: &mut Group, from: &str, to: &str) {
-    let moved = MoveEntry { from: path(from), to: path(to), ..MoveEntry::default() };
-    group.tree(What::MoveEntry(moved)).unwrap();
 }
 
 fn create(group: &mut Group, at: &str, id: [u8; 16]) -> Bytes {
@@ -35,11 +30,11 @@ fn only_a_successor_may_take_the_name_of_a_checked_parent() {
     let pin = ParentsPin { path: path("a/f"), folders: vec![checked.clone()] };
     let condition = Precondition { parents_pin: Some(Box::new(pin)), ..Precondition::default() };
     assert_eq!(refusal(&mut group, condition.clone()), None);
-    rename(&mut group, "a", "old");
+    group.rename("a", "old").unwrap();
     assert_eq!(refusal(&mut group, condition.clone()), None);
     create(&mut group, "a", [8; 16]);
     assert_eq!(refusal(&mut group, condition.clone()), Some(RejectionCode::PreconditionFailed));
-    rename(&mut group, "a", "other");
+    group.rename("a", "other").unwrap();
     create(&mut group, "a", lineage::successor(&checked, [9; 16]));
     assert_eq!(refusal(&mut group, condition), None);
 }
@@ -56,15 +51,15 @@ fn a_rename_after_a_review_needs_another_review() {
     };
     assert_eq!(refusal(&mut group, with(&pin)), None);
     group.mkdir("unrelated").unwrap();
-    rename(&mut group, "first", "a");
+    group.rename("first", "a").unwrap();
     assert_eq!(refusal(&mut group, with(&pin)), Some(RejectionCode::RightsStale));
     pin.reviewed_at = group.next_stamp();
     pin.accepted.push(first);
     assert_eq!(refusal(&mut group, with(&pin)), None);
     group.put("a/f", b"younger than the review").unwrap();
     assert_eq!(refusal(&mut group, with(&pin)), None);
-    rename(&mut group, "a", "first");
-    rename(&mut group, "second", "a");
+    group.rename("a", "first").unwrap();
+    group.rename("second", "a").unwrap();
     assert_eq!(refusal(&mut group, with(&pin)), Some(RejectionCode::RightsStale));
     pin.refused.push(second);
     assert_eq!(refusal(&mut group, with(&pin)), Some(RejectionCode::ParentNotFound));

@@ -6,7 +6,7 @@ use skep_metadata::wire::meta::v1::{
     RejectionCode, ReleaseRoot, RootOf, TreeBatch, batch_step, tree_command,
 };
 
-use super::group::{Group, id, path};
+use super::group::{Group, id, path, rename_of};
 
 const MINUTE: u64 = 60_000_000;
 
@@ -50,12 +50,7 @@ fn release(group: &mut Group, root: &Bytes, was_made: bool) -> Result<(), Reject
 #[test]
 fn no_command_removes_a_workspace_root() {
     let (mut group, root) = group();
-    let over = |to: &str| MoveEntry {
-        from: path("/other"),
-        to: path(to),
-        overwrite: true,
-        ..MoveEntry::default()
-    };
+    let over = |to: &str| MoveEntry { overwrite: true, ..rename_of("/other", to) };
     let copy = |to: &str| CopyEntry {
         from: path("/other"),
         to: path(to),
@@ -89,13 +84,7 @@ fn no_command_removes_a_workspace_root() {
 #[test]
 fn protection_follows_the_current_ancestors_of_a_root() {
     let (mut group, root) = group();
-    let rename = |from: &str, to: &str| {
-        tree_command::What::MoveEntry(MoveEntry {
-            from: path(from),
-            to: path(to),
-            ..MoveEntry::default()
-        })
-    };
+    let rename = |from: &str, to: &str| tree_command::What::MoveEntry(rename_of(from, to));
     group.tree(rename("/above", "/other/inside")).unwrap();
     group.check();
     let refused = group.tree(tree_command::What::DeleteEntry(delete("/other", true))).unwrap_err();

@@ -6,11 +6,11 @@ use proptest::collection::vec;
 use proptest::prelude::{ProptestConfig, proptest};
 use proptest::test_runner::RngSeed;
 use skep_metadata::wire::meta::v1::{
-    CreateFolder, DeleteEntry, EntryKind, KeyCommand, KeysQuery, PutFile, PutFolderKey, RemoveKey,
-    answer, key_command, new_content, query, tree_command,
+    CreateFolder, EntryKind, KeyCommand, KeysQuery, PutFile, PutFolderKey, RemoveKey, answer,
+    key_command, new_content, query, tree_command,
 };
 
-use super::group::{Group, id, path, put_of};
+use super::group::{Group, delete_of, id, path, put_of};
 
 /// Writes a key. Returns false if the tree cannot hold it beside the others.
 fn put(group: &mut Group, key: &str) -> bool {
@@ -34,7 +34,7 @@ fn put(group: &mut Group, key: &str) -> bool {
 
 fn remove(group: &mut Group, key: &str) -> bool {
     let kind = if key.ends_with('/') { EntryKind::Folder } else { EntryKind::File };
-    let delete = Some(DeleteEntry { path: path(key), permanently: true, ..Default::default() });
+    let delete = Some(delete_of(key));
     let remove = RemoveKey {
         delete,
         kind: kind.into(),

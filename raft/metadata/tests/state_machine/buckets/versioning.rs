@@ -12,13 +12,13 @@ use proptest::prelude::{ProptestConfig, proptest};
 use proptest::test_runner::RngSeed;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    ContentQuery, CopyEntry, DeleteEntry, EntryKind, KeysQuery, MoveEntry, ObjectVersion,
-    RejectionCode, RemoveKey, SetTimes, answer, key_command, query,
+    ContentQuery, CopyEntry, EntryKind, KeysQuery, ObjectVersion, RejectionCode, RemoveKey,
+    SetTimes, answer, key_command, query,
 };
 
 use self::bucket::Bucket;
 use super::collection::totals;
-use super::group::{code, path};
+use super::group::{code, delete_of, path, rename_of};
 
 const KEYS: [&str; 6] = ["a", "a-b", "a/", "a/b", "a/b/c", "a0"];
 
@@ -144,9 +144,8 @@ fn only_s3_changes_a_versioned_bucket() {
     bucket.enable();
     bucket.put("d/", "1").unwrap();
     bucket.put("d/f", "1").unwrap();
-    let delete = |at| DeleteEntry { path: path(at), permanently: true, ..Default::default() };
     let kind = EntryKind::Folder.into();
-    let from_above = RemoveKey { delete: Some(delete("top/b/d")), kind, ..Default::default() };
+    let from_above = RemoveKey { delete: Some(delete_of("top/b/d")), kind, ..Default::default() };
     assert_eq!(
         code(bucket.change(key_command::What::Remove(from_above))),
         RejectionCode::Forbidden
@@ -159,9 +158,7 @@ fn only_s3_changes_a_versioned_bucket() {
         let seed = seed.clone();
         What::CopyEntry(CopyEntry { from: path(from), to: path(to), seed, ..Default::default() })
     };
-    let moved = |from, to| {
-        What::MoveEntry(MoveEntry { from: path(from), to: path(to), ..Default::default() })
-    };
+    let moved = |from, to| What::MoveEntry(rename_of(from, to));
     group.tree(copy("top/b", "copy")).unwrap();
     group.put("copy/d/f", b"2").unwrap();
     group.put("top/beside", b"2").unwrap();
@@ -172,8 +169,8 @@ fn only_s3_changes_a_versioned_bucket() {
         moved("top/b/d/f", "out"),
         moved("top/b", "out"),
         moved("top", "out"),
-        What::DeleteEntry(delete("top/b/d/f")),
-        What::DeleteEntry(delete("top")),
+        What::DeleteEntry(delete_of("top/b/d/f")),
+        What::DeleteEntry(delete_of("top")),
         What::SetTimes(SetTimes { path: path("top/b/d/f"), mtime: 5 }),
     ] {
         assert_eq!(code(group.tree(what.clone())), RejectionCode::Forbidden, "{what:?}");

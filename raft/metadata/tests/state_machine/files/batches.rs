@@ -1,10 +1,10 @@
 //! Tests that each step of a batch sees the effects of earlier steps.
 
-use super::group::{Group, code, id, path, put_of};
+use super::group::{Group, code, delete_of, id, path, put_of, rename_of};
 use skep_metadata::wire::meta::v1::batch_step::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CreateFolder, DeleteEntry, Done, MoveEntry, Rejection, RejectionCode, StatQuery,
-    TreeBatch, answer, new_content, query, tree_command,
+    BatchStep, CreateFolder, Done, Rejection, RejectionCode, StatQuery, TreeBatch, answer,
+    new_content, query, tree_command,
 };
 
 fn put(at: &str, number: u64) -> What {
@@ -26,7 +26,7 @@ fn mkdir(at: &str, number: u64) -> What {
 }
 
 fn rename(from: &str, to: &str) -> What {
-    What::MoveEntry(MoveEntry { from: path(from), to: path(to), ..MoveEntry::default() })
+    What::MoveEntry(rename_of(from, to))
 }
 
 fn run(group: &mut Group, steps: Vec<What>) -> Result<Done, Rejection> {
@@ -72,11 +72,7 @@ fn later_steps_do_not_write_to_a_folder_that_an_earlier_step_removed() {
     let mut group = Group::datasource();
     group.mkdir("/d").unwrap();
     let away = |step: What| vec![put("/d/a", 10), step, put("/d/b", 11)];
-    let delete = What::DeleteEntry(DeleteEntry {
-        path: path("/d"),
-        permanently: true,
-        ..DeleteEntry::default()
-    });
+    let delete = What::DeleteEntry(delete_of("/d"));
     for step in [rename("/d", "/e"), delete] {
         assert_eq!(code(run(&mut group, away(step))), RejectionCode::ParentNotFound);
     }

@@ -7,13 +7,12 @@ use skep_metadata::level::Level;
 use skep_metadata::state::{policy, read};
 use skep_metadata::store::Changes;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CreateFolder, DeleteEntry, DeletedStrategy, GroupTotals, PruneHistory, PruneMeta,
-    ReapEntries, RejectionCode, TreeBatch, VersioningPolicyRecord, batch_step, command,
-    tree_command,
+    BatchStep, CreateFolder, DeletedStrategy, GroupTotals, PruneHistory, PruneMeta, ReapEntries,
+    RejectionCode, TreeBatch, VersioningPolicyRecord, batch_step, command, tree_command,
 };
 use skep_placement::ids::GroupId;
 
-use super::group::{Group, code, path};
+use super::group::{Group, code, delete_of, path};
 
 /// The maximum number of entries in a datasource.
 const ENTRIES_MAX: u64 = 100_000_000;
@@ -72,7 +71,7 @@ fn a_file_is_reaped_after_the_count_of_deleted_bytes_was_full() {
     group.put("/a", b"too much to count").unwrap();
     // Copies share their content, so their sizes can add up to more than any disk holds.
     change_totals(&mut group, |totals| totals.unlinked_bytes += u64::MAX - 1);
-    let delete = DeleteEntry { path: path("/a"), permanently: true, ..DeleteEntry::default() };
+    let delete = delete_of("/a");
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
     change_totals(&mut group, |totals| totals.unlinked_bytes -= u64::MAX - 1);
     reap(&mut group);
@@ -92,14 +91,8 @@ fn the_entry_limit_is_exact() {
     assert_eq!(code(group.put("/c", b"a file")), RejectionCode::LimitReached);
     let entry = group.id();
     let create = CreateFolder { path: path("/c"), entry, ..CreateFolder::default() };
-    let steps = [
-        batch_step::What::DeleteEntry(DeleteEntry {
-            path: path("/a"),
-            permanently: true,
-            ..DeleteEntry::default()
-        }),
-        batch_step::What::CreateFolder(create),
-    ];
+    let steps =
+        [batch_step::What::DeleteEntry(delete_of("/a")), batch_step::What::CreateFolder(create)];
     let steps = steps.map(|what| BatchStep { what: Some(what) }).to_vec();
     assert_eq!(
         code(group.tree(tree_command::What::Batch(TreeBatch { steps }))),
@@ -111,13 +104,7 @@ fn the_entry_limit_is_exact() {
         "nothing of the batch was done"
     );
     group.put("/b", b"a new version of what is there").unwrap();
-    group
-        .tree(tree_command::What::DeleteEntry(DeleteEntry {
-            path: path("/a"),
-            permanently: true,
-            ..DeleteEntry::default()
-        }))
-        .unwrap();
+    group.tree(tree_command::What::DeleteEntry(delete_of("/a"))).unwrap();
     assert_eq!(
         code(group.mkdir("/c")),
         RejectionCode::LimitReached,

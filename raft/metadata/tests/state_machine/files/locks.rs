@@ -5,12 +5,12 @@ use prost::Message;
 use skep_metadata::keys::{ChangeKey, StateKey};
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, ChangeKind, ChangeRecord, CopyEntry, CreateFolder, DeleteEntry, Done, ExpireLocks,
-    HoldsStill, LockKind, LocksQuery, Precondition, RejectionCode, RemoveLock, SetLock, SetMeta,
-    SetTimes, StatQuery, StateList, StateTest, TreeBatch, answer, batch_step, new_content, query,
+    BatchStep, ChangeKind, ChangeRecord, CopyEntry, CreateFolder, Done, ExpireLocks, HoldsStill,
+    LockKind, LocksQuery, Precondition, RejectionCode, RemoveLock, SetLock, SetMeta, SetTimes,
+    StatQuery, StateList, StateTest, TreeBatch, answer, batch_step, new_content, query,
 };
 
-use super::group::{Group, code, id, path, put_of};
+use super::group::{Group, code, id, path, put_of, recycle_of};
 use super::lock_steps::{
     ANA, BEN, By, CONTENT, DEEP, EXCLUSIVE, How, PLACES, SHARED, Step, by, step, take,
 };
@@ -415,22 +415,12 @@ fn moving_or_deleting_an_entry_removes_its_locks() {
     );
     by(ANA).with(9).with(8).delete(&mut group, "/c").unwrap();
     by(ANA).lock(&mut group, "/a/g", 10, EXCLUSIVE).unwrap();
-    let recycle = DeleteEntry {
-        path: path("/a/g"),
-        recycle_root: path("/"),
-        bin: id(900),
-        ..DeleteEntry::default()
-    };
+    let recycle = recycle_of("/a/g", "/", id(900));
     by(ANA).with(10).run(&mut group, What::DeleteEntry(recycle)).unwrap();
     assert_eq!(locks(&group, "/recycle_bin", true), []);
     by(BEN).put(&mut group, "/a/h").unwrap();
     by(BEN).lock(&mut group, "/recycle_bin", 11, DEEP).unwrap();
-    let recycle = DeleteEntry {
-        path: path("/a/h"),
-        recycle_root: path("/"),
-        bin: id(901),
-        ..DeleteEntry::default()
-    };
+    let recycle = recycle_of("/a/h", "/", id(901));
     by(ANA).run(&mut group, What::DeleteEntry(recycle)).unwrap();
     group.check();
 }

@@ -1,6 +1,6 @@
 //! Tests notes on entries, their index by value, and the namespaces that administrators define.
 
-use super::group::{Group, code, id, path, tree};
+use super::group::{Group, code, delete_of, id, path, recycle_of, rename_of, tree};
 use super::system::made;
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -47,30 +47,18 @@ fn copy(from: &str, to: &str, seed: u64) -> tree_command::What {
 }
 
 fn rename(from: &str, to: &str) -> tree_command::What {
-    tree_command::What::MoveEntry(MoveEntry {
-        from: path(from),
-        to: path(to),
-        overwrite: true,
-        ..MoveEntry::default()
-    })
+    tree_command::What::MoveEntry(MoveEntry { overwrite: true, ..rename_of(from, to) })
 }
 
 fn delete(path_text: &str) -> tree_command::What {
-    tree_command::What::DeleteEntry(DeleteEntry {
-        path: path(path_text),
-        permanently: true,
-        ..DeleteEntry::default()
-    })
+    tree_command::What::DeleteEntry(delete_of(path_text))
 }
 
 fn recycle(path_text: &str, bin: Bytes) -> tree_command::What {
     let recycle_note_json = "\"old\"".to_owned();
     tree_command::What::DeleteEntry(DeleteEntry {
-        path: path(path_text),
-        recycle_root: path("/"),
-        bin,
         recycle_note_json,
-        ..DeleteEntry::default()
+        ..recycle_of(path_text, "/", bin)
     })
 }
 

@@ -1,13 +1,15 @@
 //! Tests the quotas of workspaces, users and datasources. Growth beyond a quota is rejected without
 //! effect, while shrinking and internal work are always allowed.
 
-use super::group::{Group, code, content, drawn, id, path, put_of, stored, tree};
+use super::group::{
+    Group, code, content, delete_of, drawn, id, path, put_of, recycle_of, rename_of, stored, tree,
+};
 use skep_metadata::keys::{AppliedIndexKey, RecycledKey, StampKey, StateKey};
 use skep_metadata::wire::meta::v1::outcome::What as Outcome;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, Code, Command, CopyEntry, CreateFolder, DeleteEntry, Done, EmptyBins, MoveEntry,
-    Proposal, QuotaLimit, Reencoded, Rejection, RejectionCode, SetDatasourceQuota, TreeBatch,
-    UseVersion, batch_step, command, content_command, new_content, tree_command,
+    BatchStep, Code, Command, CopyEntry, CreateFolder, DeleteEntry, Done, EmptyBins, Proposal,
+    QuotaLimit, Reencoded, Rejection, RejectionCode, SetDatasourceQuota, TreeBatch, UseVersion,
+    batch_step, command, content_command, new_content, tree_command,
 };
 
 const FULL: RejectionCode = RejectionCode::QuotaExceeded;
@@ -62,11 +64,7 @@ fn folder(group: &mut Group, at: &str) -> command::What {
 }
 
 fn rename(from: &str, to: &str) -> command::What {
-    tree(tree_command::What::MoveEntry(MoveEntry {
-        from: path(from),
-        to: path(to),
-        ..MoveEntry::default()
-    }))
+    tree(tree_command::What::MoveEntry(rename_of(from, to)))
 }
 
 fn delete(group: &mut Group, at: &str, recycle_root: Option<&str>) -> command::What {
@@ -137,12 +135,7 @@ fn the_entry_quota_does_not_block_recycling() {
     group.mkdir("/ws").unwrap();
     group.put("/ws/f", b"x").unwrap();
     let step = |what| BatchStep { what: Some(what) };
-    let recycle = DeleteEntry {
-        path: path("/ws/f"),
-        recycle_root: path("/ws"),
-        bin: group.id(),
-        ..DeleteEntry::default()
-    };
+    let recycle = recycle_of("/ws/f", "/ws", group.id());
     let add = CreateFolder { path: path("/ws/new"), entry: group.id(), ..CreateFolder::default() };
     let both = TreeBatch {
         steps: vec![
@@ -173,13 +166,7 @@ fn a_batch_counts_as_a_whole() {
         },
         other => panic!("{other:?}"),
     };
-    let delete = BatchStep {
-        what: Some(batch_step::What::DeleteEntry(DeleteEntry {
-            path: path("/ws/old"),
-            permanently: true,
-            ..DeleteEntry::default()
-        })),
-    };
+    let delete = BatchStep { what: Some(batch_step::What::DeleteEntry(delete_of("/ws/old"))) };
     let steps = vec![put(&mut group, "/ws/a", 50), put(&mut group, "/ws/b", 50), delete];
     within(&mut group, &limit, tree(tree_command::What::Batch(TreeBatch { steps }))).unwrap();
     let steps = vec![put(&mut group, "/ws/a", 10), put(&mut group, "/ws/c", 41)];

@@ -1,12 +1,12 @@
 //! Tests queries: pages, ranges, walks and missing entries.
 
-use super::group::{Group, code, id, path, stored};
+use super::group::{Group, code, delete_of, id, path, stored};
 use skep_metadata::keys::{CurrentKey, StateKey};
 use skep_metadata::store::Changes;
 use skep_metadata::wire::meta::v1::{
-    Absence, ContentAnswer, ContentQuery, DeleteEntry, EntryKind, EntryPage, EntryPath, ListQuery,
-    LocateQuery, RejectionCode, StatQuery, VersionsQuery, WalkPage, WalkQuery, answer,
-    content_command, new_content, query, tree_command,
+    Absence, ContentAnswer, ContentQuery, EntryKind, EntryPage, EntryPath, ListQuery, LocateQuery,
+    RejectionCode, StatQuery, VersionsQuery, WalkPage, WalkQuery, answer, content_command,
+    new_content, query, tree_command,
 };
 
 fn list(group: &Group, asked: ListQuery) -> EntryPage {
@@ -181,8 +181,7 @@ fn skipping_or_counting_members_returns_marks() {
     group.clock += 1_000_000;
     group.put("/big/00000-between", b"new").unwrap();
     group.put(&entry(7), b"changed").unwrap();
-    let delete =
-        DeleteEntry { path: path(&entry(1_001)), permanently: true, ..DeleteEntry::default() };
+    let delete = delete_of(&entry(1_001));
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
     let past = |from, kind, after: &str| {
         let kind = i32::from(kind);
@@ -406,7 +405,7 @@ fn nothing_below_a_deleted_or_hidden_folder_is_found_from_the_root() {
         other => panic!("{other:?}"),
     };
     assert_eq!(locate(&group, &inner).as_deref(), Some("a/b"));
-    let delete = DeleteEntry { path: path("/a"), permanently: true, ..Default::default() };
+    let delete = delete_of("/a");
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
     assert_eq!((locate(&group, &folder), locate(&group, &inner)), (None, None));
     let put = skep_metadata::wire::meta::v1::PutFile {

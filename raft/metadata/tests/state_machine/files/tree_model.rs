@@ -1,12 +1,10 @@
 //! Compares the tree commands with a model that is just a map of paths.
 
-use super::group::{Group, Rows, id, path};
+use super::group::{Group, Rows, delete_of, id, path};
 use super::pair::{Pair, whole_command};
 use super::steps::{Step, plain_step, step};
 use proptest::prelude::*;
-use skep_metadata::wire::meta::v1::{
-    Command, CopyEntry, DeleteEntry, Proposal, RejectionCode, tree_command,
-};
+use skep_metadata::wire::meta::v1::{Command, CopyEntry, Proposal, RejectionCode, tree_command};
 
 /// Strips the state that depends on how commands were packed into log entries: the applied index
 /// and the feed positions.
@@ -82,7 +80,7 @@ fn oversized_copies_fail_and_recycled_duplicates_get_unique_names() {
     let refused = group.tree(tree_command::What::CopyEntry(copy("/copy", false)));
     assert_eq!(super::group::code(refused), RejectionCode::TooManyEntries);
     group.tree(tree_command::What::CopyEntry(copy("/shallow", true))).unwrap();
-    let delete = DeleteEntry { path: path("/many/7"), permanently: true, ..DeleteEntry::default() };
+    let delete = delete_of("/many/7");
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
     assert_eq!(
         group.tree(tree_command::What::CopyEntry(copy("/copy", false))).unwrap().count,

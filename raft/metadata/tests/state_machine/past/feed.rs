@@ -9,7 +9,7 @@ use skep_metadata::wire::meta::v1::{
     batch_step, new_content, query, tree_command,
 };
 
-use super::group::{Group, path, put_of};
+use super::group::{Group, delete_of, path, put_of};
 use super::replayed::{Replayed, ReplayedEntry};
 
 fn root() -> Bytes {
@@ -218,11 +218,7 @@ fn command_of(group: &mut Group, step: &Step) -> Option<tree_command::What> {
             seed: group.id(),
             ..CopyEntry::default()
         }),
-        Step::Delete(at) => What::DeleteEntry(DeleteEntry {
-            path: path(at),
-            permanently: true,
-            ..DeleteEntry::default()
-        }),
+        Step::Delete(at) => What::DeleteEntry(delete_of(at)),
         Step::Recycle(at) => What::DeleteEntry(DeleteEntry {
             path: path(at),
             recycle_root: path("/"),

@@ -4,14 +4,14 @@ use skep_metadata::level::Level;
 use skep_metadata::state::policy;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    AttachmentsQuery, ChangeDatasource, ContentQuery, DeleteEntry, DeleteVersion, Entry,
-    PruneHistory, PurgeDeleted, PurgeFiles, ReapEntries, answer, attachment, cluster_command,
-    content_command, query,
+    AttachmentsQuery, ChangeDatasource, ContentQuery, DeleteVersion, Entry, PruneHistory,
+    PurgeDeleted, PurgeFiles, ReapEntries, answer, attachment, cluster_command, content_command,
+    query,
 };
 use skep_placement::ids::DatasourceId;
 
 use super::collection::totals;
-use super::group::{Group, path, stored};
+use super::group::{Group, delete_of, path, stored};
 use super::system::{cluster, init};
 
 const MINUTE: u64 = 60_000_000;
@@ -59,7 +59,7 @@ fn a_deleted_version_stays_until_the_history_has_passed_its_deletion() {
     group.content(content_command::What::PurgeDeleted(full_disk)).unwrap();
     assert!(is_kept(&group, &first));
     assert_eq!([90, 30].map(|seconds| expire(&mut group, seconds)), [3, 2]);
-    let delete = DeleteEntry { path: path("f"), permanently: true, ..DeleteEntry::default() };
+    let delete = delete_of("f");
     group.tree(What::DeleteEntry(delete)).unwrap();
     group.clock += MINUTE;
     assert_eq!(expire(&mut group, 30), 1);

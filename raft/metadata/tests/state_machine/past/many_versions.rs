@@ -4,12 +4,12 @@ use skep_metadata::keys::{ByIdKey, VersionKey};
 use skep_metadata::state::{policy, read};
 use skep_metadata::store::Direction;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, DeleteEntry, PruneHistory, PruneVersions, ReapEntries, TreeBatch,
-    VersioningPolicyRecord, batch_step, new_content, tree_command,
+    BatchStep, PruneHistory, PruneVersions, ReapEntries, TreeBatch, VersioningPolicyRecord,
+    batch_step, new_content, tree_command,
 };
 use skep_placement::ids::EntryId;
 
-use super::group::{Group, path, put_of};
+use super::group::{Group, delete_of, put_of};
 
 const DAY: u64 = 86_400_000_000;
 const VERSIONS: u64 = 25_000;
@@ -73,7 +73,7 @@ fn a_period_keeps_its_number_of_versions_in_the_end() {
 #[test]
 fn a_deleted_file_loses_all_its_versions() {
     let (mut group, entry) = with_many_versions();
-    let delete = DeleteEntry { path: path("/a"), permanently: true, ..DeleteEntry::default() };
+    let delete = delete_of("/a");
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
     group.clock += DAY;
     let forget = PruneHistory { retention_seconds: 1, limit: 1_000 };

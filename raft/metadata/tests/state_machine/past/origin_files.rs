@@ -5,11 +5,11 @@ use skep_metadata::state::policy;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    DeleteEntry, DeletedStrategy, EntryProperty, EntryRule, EntryTest, Layer, MoveEntry,
-    PruneHistory, Query, Reach, ReapEntries, StatQuery, answer, query,
+    DeletedStrategy, EntryProperty, EntryRule, EntryTest, Layer, MoveEntry, PruneHistory, Query,
+    Reach, ReapEntries, StatQuery, answer, query,
 };
 
-use super::group::{Group, path};
+use super::group::{Group, delete_of, path};
 
 /// Returns true if the recycled draft is visible under a rule that hides what matches a pattern.
 fn shows_draft(group: &Group, property: EntryProperty, pattern: &str) -> bool {
@@ -54,7 +54,7 @@ fn the_rules_on_an_overwritten_file_outlast_its_record() {
         group.tree(What::MoveEntry(save)).unwrap();
         assert!(!shows_draft(&group, EntryProperty::Name, "^pay$"));
 
-        let delete = DeleteEntry { path: path("/hr"), permanently: true, ..DeleteEntry::default() };
+        let delete = delete_of("/hr");
         group.tree(What::DeleteEntry(delete)).unwrap();
         group.clock += 60_000_000;
         group.tree(What::PruneHistory(PruneHistory { retention_seconds: 1, limit: 100 })).unwrap();

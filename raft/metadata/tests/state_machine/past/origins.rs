@@ -3,16 +3,11 @@
 use skep_metadata::query;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{
-    DeleteEntry, Done, EmptyBins, EntryRights, Layer, MoveEntry, Query, Reach, Rejection,
-    RejectionCode, StatQuery, answer, tree_command,
+    DeleteEntry, EmptyBins, EntryRights, Layer, Query, Reach, RejectionCode, StatQuery, answer,
+    tree_command,
 };
 
-use super::group::{Group, code, path};
-
-fn rename(group: &mut Group, from: &str, to: &str) -> Result<Done, Rejection> {
-    let moved = MoveEntry { from: path(from), to: path(to), ..MoveEntry::default() };
-    group.tree(tree_command::What::MoveEntry(moved))
-}
+use super::group::{Group, code, path, recycle_of};
 
 #[test]
 fn an_earlier_origin_does_not_lift_the_restriction_of_a_later_one() {
@@ -24,15 +19,10 @@ fn an_earlier_origin_does_not_lift_the_restriction_of_a_later_one() {
     let at = vec![row("/open", bits::ALL), row("/limited", bits::READ)];
     group.mkdir("/open/e").unwrap();
     group.mkdir("/recycle_bin (x)").unwrap();
-    rename(&mut group, "/open/e", "/recycle_bin (x)/e").unwrap();
-    rename(&mut group, "/recycle_bin (x)", "/limited/recycle_bin (x)").unwrap();
+    group.rename("/open/e", "/recycle_bin (x)/e").unwrap();
+    group.rename("/recycle_bin (x)", "/limited/recycle_bin (x)").unwrap();
     group.put("/limited/recycle_bin (x)/e/plan", b"secret").unwrap();
-    let delete = DeleteEntry {
-        path: path("/limited/recycle_bin (x)/e"),
-        recycle_root: path("/"),
-        bin: group.id(),
-        ..DeleteEntry::default()
-    };
+    let delete = recycle_of("/limited/recycle_bin (x)/e", "/", group.id());
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
     let layers = vec![Layer { rights: bits::ALL, at, ..Layer::default() }];
     let stat = StatQuery { path: path("/recycle_bin/e/plan"), ..StatQuery::default() };
@@ -57,8 +47,8 @@ fn the_folders_of_an_origin_do_not_add_up_without_limit() {
     let refused = (0..20).map(|round| {
         let folder = format!("{deep}/{round}");
         group.mkdir(&folder).unwrap();
-        rename(&mut group, "/recycle_bin (x)/f", &format!("{folder}/f")).unwrap();
-        rename(&mut group, &format!("{folder}/f"), "/recycle_bin (x)/f")
+        group.rename("/recycle_bin (x)/f", &format!("{folder}/f")).unwrap();
+        group.rename(&format!("{folder}/f"), "/recycle_bin (x)/f")
     });
     assert_eq!(code(refused.collect::<Result<Vec<_>, _>>()), RejectionCode::LimitReached);
     group.check();
@@ -75,8 +65,8 @@ fn the_path_of_an_origin_does_not_grow_without_limit() {
         let (entry, bin) = (format!("{folder}/{name}"), format!("{folder}/recycle_bin ({round})"));
         group.mkdir(&entry).unwrap();
         group.mkdir(&bin).unwrap();
-        rename(&mut group, &entry, &format!("{bin}/{name}"))?;
-        rename(&mut group, &bin, &format!("/recycle_bin ({round})"))
+        group.rename(&entry, &format!("{bin}/{name}"))?;
+        group.rename(&bin, &format!("/recycle_bin ({round})"))
     });
     assert_eq!(code(refused.collect::<Result<Vec<_>, _>>()), RejectionCode::LimitReached);
     group.check();
@@ -102,7 +92,7 @@ fn a_bin_that_grows_during_a_scan_loses_its_oldest_entry() {
     let generous = EmptyBins { bytes: 100, limit: 1, ..EmptyBins::default() };
     let passed = group.tree(tree_command::What::EmptyBins(generous)).unwrap();
     assert_eq!(step(&mut group, passed.cursor).count, 1, "a lower limit starts the scan again");
-    rename(&mut group, "/recycle_bin/new", "/new").unwrap();
+    group.rename("/recycle_bin/new", "/new").unwrap();
 }
 
 #[test]
@@ -121,7 +111,7 @@ fn the_original_path_stays_behind_when_an_entry_changes_its_bin() {
     };
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
     let mut notes_after = |from: &str, to: &str| {
-        rename(&mut group, from, to).unwrap();
+        group.rename(from, to).unwrap();
         let stat = StatQuery { path: path(to), with_meta: true, ..StatQuery::default() };
         let found = group.query(skep_metadata::wire::meta::v1::query::What::Stat(stat));
         let answer::What::Entry(entry) = found else { panic!("{found:?}") };
@@ -167,7 +157,7 @@ fn a_full_bin_loses_a_changed_entry_after_an_untouched_one() {
     group.put("/recycle_bin/changed", b"54321").unwrap();
     let empty = EmptyBins { bytes: 8, limit: 10, ..EmptyBins::default() };
     assert_eq!(group.tree(tree_command::What::EmptyBins(empty)).unwrap().count, 1);
-    rename(&mut group, "/recycle_bin/changed", "/changed").unwrap();
+    group.rename("/recycle_bin/changed", "/changed").unwrap();
     group.check();
 }
 
@@ -191,7 +181,7 @@ fn a_full_bin_loses_a_changed_entry_before_one_that_was_deleted_later() {
             done.count
         });
         assert_eq!(counts.sum::<u64>(), 1);
-        rename(&mut group, "/recycle_bin/later", "/later").unwrap();
+        group.rename("/recycle_bin/later", "/later").unwrap();
         group.check();
     }
 }

@@ -1,14 +1,13 @@
 //! Tests versioning policies: their records, their assignment to datasources, and pruning previews.
 
-use super::group::{Group, code, id, path, stored};
+use super::group::{Group, code, delete_of, id, path, stored};
 use super::system::{cluster, made};
 use skep_metadata::state::policy::{built_in, current_only};
 use skep_metadata::wire::meta::v1::cluster_command::What;
 use skep_metadata::wire::meta::v1::{
-    ChangeDatasource, CopyEntry, DatasourceRecord, DeleteEntry, DeletePolicy, DeletedStrategy,
-    Done, KeepPeriod, PruneAnswer, PruneHistory, PruneQuery, PruneVersions, PutPolicy,
-    QueuePruning, ReapEntries, Rejection, RejectionCode, VersioningPolicyRecord, answer, query,
-    tree_command,
+    ChangeDatasource, CopyEntry, DatasourceRecord, DeletePolicy, DeletedStrategy, Done, KeepPeriod,
+    PruneAnswer, PruneHistory, PruneQuery, PruneVersions, PutPolicy, QueuePruning, ReapEntries,
+    Rejection, RejectionCode, VersioningPolicyRecord, answer, query, tree_command,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
 
@@ -269,13 +268,7 @@ fn filled() -> Group {
         group.clock += 1_000_000;
         group.put(place, b"new").unwrap();
     }
-    let delete = |at: &str| {
-        tree_command::What::DeleteEntry(DeleteEntry {
-            path: path(at),
-            permanently: true,
-            ..DeleteEntry::default()
-        })
-    };
+    let delete = |at: &str| tree_command::What::DeleteEntry(delete_of(at));
     group.tree(delete("/d/f2")).unwrap();
     group.clock += 100_000_000;
     group

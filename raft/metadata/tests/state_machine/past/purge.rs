@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{
 };
 
 use super::collection::totals;
-use super::group::{Group, path, stored};
+use super::group::{Group, delete_of, path, stored};
 
 const SIZE: u32 = 10_000;
 const DAY_SECONDS: u64 = 86_400;
@@ -29,7 +29,7 @@ fn group_with(paths: &[&str]) -> Group {
 }
 
 fn destroy(group: &mut Group, at: &str) {
-    let delete = DeleteEntry { path: path(at), permanently: true, ..DeleteEntry::default() };
+    let delete = delete_of(at);
     group.tree(Tree::DeleteEntry(delete)).unwrap();
 }
 

@@ -1,16 +1,16 @@
 //! Tests that undoing the differences from a past instant in one command, or in steps, restores
 //! that tree.
 
-use super::group::{Group, id, path};
+use super::group::{Group, delete_of, id, path, rename_of};
 use super::level1_planner::undo;
 use super::pair::{Pair, Tree, text, walk};
 use super::past_model::VersionBytes;
 use super::steps::{Place, Step, step};
 use proptest::prelude::*;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, ContentQuery, CurrentRecord, DeleteEntry, DeleteVersion, DiffPage, DiffQuery,
-    Difference, EntryKind, HoldsStill, MoveEntry, Precondition, RestoreOptions, SetTimes,
-    TreeBatch, answer, batch_step::What, query, tree_command,
+    BatchStep, ContentQuery, CurrentRecord, DeleteVersion, DiffPage, DiffQuery, Difference,
+    EntryKind, HoldsStill, MoveEntry, Precondition, RestoreOptions, SetTimes, TreeBatch, answer,
+    batch_step::What, query, tree_command,
 };
 use std::collections::BTreeMap;
 
@@ -150,12 +150,8 @@ fn undoing_a_move_over_another_file_restores_both_files() {
         });
         let at = group.next_stamp() - 1;
         let before = plain_now(&group);
-        let over = MoveEntry {
-            from: path(&format!("/d/{from}")),
-            to: path(&format!("/d/{to}")),
-            overwrite: true,
-            ..MoveEntry::default()
-        };
+        let over =
+            MoveEntry { overwrite: true, ..rename_of(&format!("/d/{from}"), &format!("/d/{to}")) };
         group.tree(tree_command::What::MoveEntry(over)).unwrap();
         let page = diff(&group, "/d", at, true).unwrap();
         group.tree(tree_command::What::Batch(TreeBatch { steps: plan("/d", &page) })).unwrap();
@@ -174,8 +170,7 @@ fn undoing_a_move_over_another_file_restores_both_files() {
 fn check_overwrite_is_undone(group: &mut Group, from: &str, to: &str) {
     let at = group.next_stamp() - 1;
     let before = split(plain_now(group), "/d").0;
-    let over =
-        MoveEntry { from: path(from), to: path(to), overwrite: true, ..MoveEntry::default() };
+    let over = MoveEntry { overwrite: true, ..rename_of(from, to) };
     group.tree(tree_command::What::MoveEntry(over)).unwrap();
     let page = diff(group, "/d", at, true).unwrap();
     group.tree(tree_command::What::Batch(TreeBatch { steps: plan("/d", &page) })).unwrap();
@@ -221,13 +216,7 @@ fn a_replaced_folder_is_restored_and_unrelated_entries_stay() {
     }
     group.put("/above/plans/plan", b"monday").unwrap();
     let at = group.next_stamp() - 1;
-    group
-        .tree(tree_command::What::DeleteEntry(DeleteEntry {
-            path: path("/above"),
-            permanently: true,
-            ..DeleteEntry::default()
-        }))
-        .unwrap();
+    group.tree(tree_command::What::DeleteEntry(delete_of("/above"))).unwrap();
     for at in ["/above", "/above/plans", "/above/new"] {
         group.mkdir(at).unwrap();
     }
@@ -270,7 +259,7 @@ fn an_entry_is_deleted_before_its_folder_leaves_a_newer_one() {
     group.mkdir("/d").unwrap();
     let at = group.next_stamp() - 1;
     group.mkdir("/new").unwrap();
-    let inside = MoveEntry { from: path("/d"), to: path("/new/d"), ..MoveEntry::default() };
+    let inside = rename_of("/d", "/new/d");
     group.tree(tree_command::What::MoveEntry(inside)).unwrap();
     let file = group.put("/new/d/f", b"x").unwrap().entry.unwrap().entry;
     let steps = undone("/", &diff(&group, "/", at, true).unwrap().differences, 9_000_000);

@@ -7,13 +7,13 @@ use skep_metadata::state::policy;
 use skep_metadata::wire::meta::v1::content_command::What as Content;
 use skep_metadata::wire::meta::v1::tree_command::What as Tree;
 use skep_metadata::wire::meta::v1::{
-    Actor, Batch, Command, CopyFreeze, CreateFolder, DeleteEntry, DeletedPage, DeletedQuery,
-    EmptyBins, Proposal, PruneHistory, PruneMeta, PruneVersions, PurgeFiles, ReapEntries,
-    RejectionCode, VersioningPolicyRecord, answer, command, outcome, query,
+    Actor, Batch, Command, CopyFreeze, CreateFolder, DeletedPage, DeletedQuery, EmptyBins,
+    Proposal, PruneHistory, PruneMeta, PruneVersions, PurgeFiles, ReapEntries, RejectionCode,
+    VersioningPolicyRecord, answer, command, outcome, query,
 };
 
 use super::collection::totals;
-use super::group::{Group, code, id, path, stored, tree};
+use super::group::{Group, code, delete_of, id, path, recycle_of, stored, tree};
 
 const SECOND: u64 = 1_000_000;
 const DAY: u64 = 86_400 * SECOND;
@@ -55,13 +55,12 @@ fn write(group: &mut Group, paths: &[&str]) -> Vec<Bytes> {
 }
 
 fn destroy(group: &mut Group, at: &str) {
-    let delete = DeleteEntry { path: path(at), permanently: true, ..DeleteEntry::default() };
+    let delete = delete_of(at);
     group.tree(Tree::DeleteEntry(delete)).unwrap();
 }
 
 fn recycle(group: &mut Group, at: &str) {
-    let (recycle_root, bin) = (path(""), group.id());
-    let delete = DeleteEntry { path: path(at), recycle_root, bin, ..DeleteEntry::default() };
+    let delete = recycle_of(at, "", group.id());
     group.tree(Tree::DeleteEntry(delete)).unwrap();
 }
 

@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{DatasourceId, RecordId};
 
-use super::group::{Group, id, path, put_of, tree};
+use super::group::{Group, delete_of, id, path, put_of, tree};
 use super::system::made;
 
 pub(crate) const EVERYBODY: u64 = 0;
@@ -75,7 +75,7 @@ pub(crate) fn moving(from: &str, to: &str) -> tree_command::What {
 }
 
 pub(crate) fn destroying(at: &str) -> tree_command::What {
-    let delete = meta::DeleteEntry { path: path(at), permanently: true, ..Default::default() };
+    let delete = delete_of(at);
     tree_command::What::DeleteEntry(delete)
 }
 
