@@ -24,7 +24,7 @@ pub(crate) struct JobPosition {
     pub at: u64,
     /// The later instant that the staged copy is catching up to, or 0.
     pub until: u64,
-    /// The item's total work, in the units of [`ItemProgress`](super::transfer::work::ItemProgress).
+    /// The item's total work, in units of [`ItemProgress`](super::transfer::work::ItemProgress).
     pub work: u64,
     /// The amount of `work` completed.
     pub work_done: u64,
