@@ -10,7 +10,8 @@ const filesIn = (folder, ending) =>
     .filter((name) => name.endsWith(ending))
     .map((name) => [`${folder}/${name}`, readFileSync(`${folder}/${name}`, 'utf8')]);
 
-const sources = ['api', 'node', 'raft/admission', 'raft/metadata']
+const storage = ['api/ports', 'node/devices', 'node/chunks', 'node/cluster'];
+const sources = ['api', 'node', ...storage, 'raft/admission', 'raft/metadata']
   .flatMap((crate) => filesIn(`../../${crate}/src`, '.rs'))
   .map(([, source]) => source.replace(/\\\n\s*/g, ''));
 const all = sources.join().replaceAll('\\"', '"');
