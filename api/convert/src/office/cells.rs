@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::markup::tags;
 use crate::limits::TEXT_BYTES_MAX;
-use crate::number_format::{self, Epoch};
+use crate::number_format;
+use ssfmt::DateSystem;
 
 #[derive(Default)]
 struct Cell<'a> {
@@ -18,7 +19,7 @@ struct Cell<'a> {
 /// The number formats of a workbook.
 #[derive(Default)]
 struct Formats<'a> {
-    epoch: Epoch,
+    epoch: DateSystem,
     patterns_by_id: BTreeMap<Cow<'a, str>, Cow<'a, str>>,
     ids_by_style: Vec<Cow<'a, str>>,
 }
@@ -41,7 +42,7 @@ pub(super) fn push_shown(markup: &str, text: &mut String) {
             }
             _ if tag.is_closing() => {}
             "workbookPr" if matches!(&*tag.attribute("date1904"), "1" | "true") => {
-                formats.epoch = Epoch::Year1904;
+                formats.epoch = DateSystem::Date1904;
             }
             // Those after the cells' styles belong to conditional formats.
             "numFmt" if formats.ids_by_style.is_empty() => {
