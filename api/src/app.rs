@@ -16,6 +16,8 @@ use skep_admission::{fair_share, out_of_line};
 use skep_metadata::state::rights::Facts;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::{ChunkIo, Clock, Random};
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -33,10 +35,8 @@ use crate::auth::authenticator::{
 use crate::auth::credentials::Credentials;
 use crate::auth::signing_keys::SigningKeys;
 use crate::auth::{gate, time_bounds};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::node_port::NodePort;
-use crate::ports::{ChunkIo, Clock, Random};
 use crate::request::account;
 use crate::request::context::RequestContext;
 use crate::request::upload_buffers::UploadBuffers;
@@ -104,7 +104,7 @@ impl Default for AppOptions {
             proofs_bytes: limits::PROOFS_BYTES,
             bodies_bytes: limits::BODIES_BYTES,
             batches_bytes: limits::BATCHES_BYTES,
-            held_bytes: crate::ports::limits::HELD_BYTES + limits::BODIES_BYTES,
+            held_bytes: skep_ports::limits::HELD_BYTES + limits::BODIES_BYTES,
             metrics_public: false,
             feeds_max: limits::FEEDS_OPEN,
         }
@@ -425,7 +425,7 @@ impl App {
     pub(crate) async fn caller_by_password(
         &self,
         login: &str,
-        password: &crate::secret::Secret,
+        password: &skep_ports::secret::Secret,
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
         context.asked_as(login);

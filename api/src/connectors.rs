@@ -39,13 +39,13 @@ use self::settings::ConnectorSettings;
 use crate::app::App;
 use crate::app::features::{DirectoryCheck, PasswordUse, WithConnectors};
 use crate::auth::resealing::CONNECTOR_PURPOSE;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::Random;
-use crate::ports::outside::{OutsideServer, contain, error_line};
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::Service;
+use skep_ports::Random;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::outside::{OutsideServer, contain, error_line};
+use skep_ports::secret::Secret;
 
 const MINUTE_MICROS: u64 = 60_000_000;
 

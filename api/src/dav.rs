@@ -16,13 +16,13 @@ use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTI
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 use skep_admission::boxed;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::failed_uploads::{self, UploadAttempt};
 use crate::app::refusals::Refused;
 use crate::app::{App, Caller};
 use crate::auth::credentials::Credentials;
 use crate::auth::rights::ReadTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::log;
 use crate::limits;
 use crate::request::body::read_whole;
@@ -289,7 +289,7 @@ mod tests {
     use http::Method;
 
     use super::{error_response, options};
-    use crate::error_code::{ErrorCode, Failure};
+    use skep_ports::error_code::{ErrorCode, Failure};
 
     #[test]
     fn options_advertises_only_supported_methods() {

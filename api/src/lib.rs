@@ -46,6 +46,4 @@ mod undo;
 mod webhooks;
 mod wopi;
 
-use skep_ports::{self as ports, error_code, secret};
-
 pub use self::office::health::watch_editor;

@@ -12,9 +12,8 @@ use metrics::{
     histogram,
 };
 use skep_placement::ids::GroupId;
-
-use crate::ports::outside::OUTSIDE_FAILURES;
-use crate::ports::protocols::Interface;
+use skep_ports::outside::OUTSIDE_FAILURES;
+use skep_ports::protocols::Interface;
 
 const REQUESTS: &str = "skep_api_requests_total";
 const REQUEST_SECONDS: &str = "skep_api_request_seconds";

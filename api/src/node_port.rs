@@ -6,16 +6,16 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::NodeId;
-
-use crate::converter::ConverterTask;
-use crate::error_code::Failure;
-use crate::ports::outside::OutsideOutages;
-use crate::ports::peer_requests::{LiveNodes, PeerRequest};
-use crate::ports::protocols::ProtocolMeters;
-use crate::ports::{
+use skep_ports::error_code::Failure;
+use skep_ports::outside::OutsideOutages;
+use skep_ports::peer_requests::{LiveNodes, PeerRequest};
+use skep_ports::protocols::ProtocolMeters;
+use skep_ports::{
     ActionMode, ByteStream, ClusterAction, ClusterStatus, NodeReplacement, PreparedAction,
     Readiness, WarningCause,
 };
+
+use crate::converter::ConverterTask;
 
 /// Reports the state of the node and the cluster.
 pub trait NodePort: Send + Sync {

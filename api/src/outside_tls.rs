@@ -5,8 +5,7 @@ use std::sync::LazyLock;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
-
-use crate::ports::tls::tls_provider;
+use skep_ports::tls::tls_provider;
 
 /// Returns the usable authorities of the operating system. They are read once.
 pub(crate) fn system_roots() -> &'static [CertificateDer<'static>] {

@@ -2,8 +2,7 @@
 
 use qrcode::QrCode;
 use qrcode::render::svg::Color;
-
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// Returns an SVG document that encodes `text`, black on white with a quiet zone.
 pub(crate) fn svg(text: &str) -> Result<String, Failure> {

@@ -1,8 +1,7 @@
 //! The REST API: the Cells v4 endpoints under `/a`, and Skep's own under `/a/skep`.
 
 use http::Uri;
-
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 pub(crate) mod activity;
 pub(crate) mod admin;

@@ -80,7 +80,10 @@ pub(crate) async fn serve(
 }
 
 /// Renders a refusal that comes before S3 sees the request, so that its clients can read it.
-pub(crate) fn refusal(failure: crate::error_code::Failure, context: &RequestContext) -> Response {
+pub(crate) fn refusal(
+    failure: skep_ports::error_code::Failure,
+    context: &RequestContext,
+) -> Response {
     failure::S3Failure::from(failure).respond(&context.request_id)
 }
 

@@ -22,13 +22,13 @@ use skep_metadata::wire::meta::v1::{
     Verdict, VerdictKind, answer, command, content_command, query,
 };
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::{ErrorCode, Failure, ScanRefusal};
+use skep_ports::outside::OutsideServer;
+use skep_ports::scanning::{ContentScanner, ScanWait};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use self::clamd::ScanFault;
-use crate::error_code::{ErrorCode, Failure, ScanRefusal};
-use crate::ports::outside::OutsideServer;
-use crate::ports::scanning::{ContentScanner, ScanWait};
 use crate::request::read_ids;
 use crate::service::jobs::worker::cluster_context;
 use crate::service::people::identity::record_id;

@@ -16,11 +16,11 @@ use skep_admission::fair_queue::FairQueue;
 use skep_admission::{Limit, out_of_line};
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio_util::sync::CancellationToken;
 
-use crate::error_code::Failure;
 use crate::service::Service;
 
 mod as_text;

@@ -11,12 +11,12 @@ use skep_metadata::wire::meta::v1::{
     DatasourceRecord, EntryPath, FolderSums, StatQuery, UserRecord, answer, query,
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::home_name;
 use utoipa::ToSchema;
 
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::home_name;
 use crate::service::Service;
 use crate::service::desktops::hashed_ids::HashedIds;
 use crate::service::jobs::HomeMove;

@@ -24,12 +24,12 @@ use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use skep_metadata::state::name::folded_login;
+use skep_ports::error_code::{ErrorCode, Failure, ScanRefusal};
 
 use self::refusal::NamedPaths;
 use crate::app::{App, Caller};
 use crate::auth::rights::WriteTree;
 use crate::dav::{self, path};
-use crate::error_code::{ErrorCode, Failure, ScanRefusal};
 use crate::exchange::site::Site;
 use crate::limits;
 use crate::request::app_call::AppCall;

@@ -15,6 +15,8 @@ use bytes::Bytes;
 use skep_admission::Limit;
 use skep_admission::fair_share::PeerCall;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::peer_requests::{LiveNodes, PeerRequest, ThumbnailJob, ThumbnailKey};
 use skep_raft::workers::WorkerName;
 use tokio::time::timeout;
 
@@ -24,8 +26,6 @@ use crate::app::features::WithThumbnails;
 use crate::byte_cache::ByteCache;
 use crate::converter::renderer::Renderer;
 use crate::converter::tiff::DrawnPage;
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::peer_requests::{LiveNodes, PeerRequest, ThumbnailJob, ThumbnailKey};
 use crate::request::context::RequestContext;
 use crate::search::extension_of;
 use crate::service::Service;

@@ -17,13 +17,13 @@ mod workspaces;
 
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{JobRecord, UndoPass};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use self::report::UndoReport;
 use self::selection::UndoSelection;
 use self::workspaces::UndoWorkspaces;
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::jobs::undo_job;
 use crate::service::paths::instant;
 

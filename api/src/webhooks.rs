@@ -25,6 +25,7 @@ use skep_metadata::wire::meta::v1::{
     ClusterCommand, WebhookCommand, WebhookKind, WebhookRecord, cluster_command, command,
 };
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
@@ -34,7 +35,6 @@ use self::receiver::WebhookReceiver;
 use crate::app::Caller;
 use crate::auth::resealing::WEBHOOK_PURPOSE;
 use crate::auth::rights::{ReadTree, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::{StatRequest, is_folder};
 use crate::service::id_bytes;
 use crate::service::paths::instant;

@@ -13,16 +13,16 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use self::locking::LockCall;
 use crate::app::App;
 use crate::auth::credentials::Credentials;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::download::{Disposition, DownloadMode, file_response};
 use crate::exchange::wire::{Context, RestFailure};
 use crate::office::document::Document;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::files::tree::parse_entry_id;
 
 const ITEM_VERSION: &str = "x-wopi-itemversion";

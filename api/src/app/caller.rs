@@ -12,6 +12,7 @@ use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::App;
 use crate::auth::authenticator::{SignInContext, SignedIn};
@@ -19,7 +20,6 @@ use crate::auth::rights::{
     Account, Action, Administer, Authorized, Cluster, Job, ReadTree, Subject, if_allowed,
     is_allowed,
 };
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits::ROOTS_NAMED_MAX;
 use crate::request::conditions::RequestConditions;
 use crate::request::context::RequestContext;

@@ -9,13 +9,13 @@ use skep_admission::out_of_line;
 use skep_metadata::state::rights::Facts;
 use skep_metadata::wire::meta::v1::UserRecord;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use skep_raft::workers::WorkerName;
 use tokio_util::sync::CancellationToken;
 
 use super::features::WithConnectors;
 use super::{App, Caller};
 use crate::auth::authenticator::SignedIn;
-use crate::error_code::Failure;
 use crate::service::activity::digest;
 use crate::service::audit::archive;
 use crate::service::jobs::worker::cluster_context;

@@ -13,13 +13,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::response::Response;
 use skep_placement::ids::RecordId;
+use skep_ports::Random;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::peer_requests::UploadReport;
 use tokio::sync::Notify;
 
 use super::refusals::Refused;
 use super::{App, Caller};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::Random;
-use crate::ports::peer_requests::UploadReport;
 use crate::request::context::{RequestContext, hash};
 
 /// The time for which a failure counts.

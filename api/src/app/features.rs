@@ -4,11 +4,11 @@
 use futures_util::future::BoxFuture;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::UserRecord;
+use skep_ports::Random;
+use skep_ports::error_code::Failure;
+use skep_ports::secret::Secret;
 
-use crate::error_code::Failure;
-use crate::ports::Random;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::Service;
 
 /// The purpose for which a password was sent.

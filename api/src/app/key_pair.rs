@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::TokenRecord;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{App, Caller};
 use crate::auth::authenticator::{SignedIn, by_token_hash};
 use crate::auth::signing_keys::SigningKeys;
 use crate::auth::token;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 
 /// A valid key pair that a request claims to hold.

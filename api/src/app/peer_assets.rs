@@ -11,11 +11,11 @@ use futures_util::stream::FuturesUnordered;
 use skep_admission::Limit;
 use skep_admission::budget::network_of;
 use skep_admission::fair_queue::FairQueue;
+use skep_ports::peer_requests::PeerRequest;
 use tokio::time::timeout;
 
 use crate::byte_cache::ByteCache;
 use crate::limits;
-use crate::ports::peer_requests::PeerRequest;
 use crate::service::Service;
 
 /// The folder of the files whose names contain a hash of their content.

@@ -9,10 +9,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use skep_placement::ids::RecordId;
+use skep_ports::peer_requests::PeerRequest;
 use tokio::time::timeout;
 
 use crate::limits;
-use crate::ports::peer_requests::PeerRequest;
 use crate::service::Service;
 
 /// A user in the chat of a cell.

@@ -14,12 +14,12 @@ use skep_placement::ids::GroupId;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
-use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::request::facts::for_the_record;
 use crate::service::Service;
 use anonymous::AnonymousRefusals;
+use skep_ports::error_code::{AuditRule, ErrorCode, Failure};
 
 /// A response extension that carries the failure behind the response.
 #[derive(Clone, Debug)]
@@ -153,8 +153,8 @@ mod tests {
     use skep_metadata::wire::meta::v1::{Actor, Rejection, RejectionCode};
 
     use super::{is_for_audit, record_of};
-    use crate::error_code::{AuditRule, ErrorCode, Failure};
     use crate::request::context::RequestContext;
+    use skep_ports::error_code::{AuditRule, ErrorCode, Failure};
 
     fn context() -> RequestContext {
         RequestContext::new("id-1".into(), IpAddr::V4(Ipv4Addr::new(192, 0, 2, 7)))

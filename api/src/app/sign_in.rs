@@ -2,6 +2,8 @@
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{TokenKind, UserRecord};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::features::{PasswordUse, WithConnectors};
 use super::{App, Caller};
@@ -9,10 +11,8 @@ use crate::auth::authenticator::{SignInContext, SignedIn};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::auth::ticket::{self, Ticket};
 use crate::auth::{steps, time_bounds};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::{OperatorCall, RequestContext};
-use crate::secret::Secret;
 use crate::service::people::identity::{by_login, record_id};
 use crate::service::sign_in::{SignInFor, SignInProgress};
 

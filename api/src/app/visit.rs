@@ -19,16 +19,16 @@ use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{LinkRecord, WorkspaceRecord, WorkspaceRoot};
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 use tokio::time::timeout_at;
 
 use crate::app::{App, Caller};
 use crate::auth::authenticator::{LinkSession, SignInContext, SignedIn};
 use crate::auth::{sign_in_queue, time_bounds};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::account;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::sharing::visitors::LinkRequest;

@@ -23,7 +23,7 @@ pub(super) struct WorkingMemory {
 impl WorkingMemory {
     pub(super) fn new(options: &AppOptions) -> Self {
         let total =
-            options.held_bytes.max(crate::ports::limits::HELD_BYTES) / 4 * limits::WORKING_QUARTERS;
+            options.held_bytes.max(skep_ports::limits::HELD_BYTES) / 4 * limits::WORKING_QUARTERS;
         let [proofs, results, responses, messages, shares] = Budget::in_parts(total, 0, [0; 5]);
         let for_results = |part: Budget<_>, bytes: usize| {
             part.at_most(bytes).with_allowance(limits::RESULTS_BYTES_ALLOWANCE)
@@ -56,7 +56,7 @@ mod tests {
     #[test]
     fn greedy_accounts_are_refused_before_the_node_ends_requests() {
         for budget_mib in [32, 192, 1_024] {
-            let held_bytes = crate::ports::limits::HELD_BYTES + budget_mib * MIB;
+            let held_bytes = skep_ports::limits::HELD_BYTES + budget_mib * MIB;
             let WorkingMemory { proofs, results, responses, socket_messages, socket_shares } =
                 WorkingMemory::new(&AppOptions { held_bytes, ..AppOptions::default() });
             let newcomer = RecordId([99; 16]);

@@ -11,9 +11,9 @@ use std::sync::{Mutex, MutexGuard};
 use skep_admission::Limit;
 use skep_admission::budget::{network_of, subnet_of};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
 /// The key under which failures are counted: one login at an address, or the whole address. IPv6

@@ -22,6 +22,9 @@ use skep_metadata::state::rights::{Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Credential, CredentialKind, JobRecord, TokenKind, UserRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
+use skep_ports::{Clock, Random};
 use tokio::time::Instant;
 
 use self::tokens::bad_token;
@@ -30,9 +33,6 @@ use crate::auth::password::Passwords;
 use crate::auth::password_checks::{PasswordAttempt, PasswordChecks, PasswordVerdict};
 use crate::auth::remembered::StoredPassword;
 use crate::auth::token;
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::{Clock, Random};
-use crate::secret::Secret;
 use crate::{limits, metrics};
 
 /// The method by which a user was authenticated.

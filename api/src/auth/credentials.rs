@@ -4,11 +4,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::cookies::CookieNaming;
-use crate::secret::Secret;
 
 /// The cookie that holds a browser's session token.
 pub const SESSION_COOKIE: &str = "skep_session";

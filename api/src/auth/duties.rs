@@ -9,11 +9,11 @@ use skep_metadata::state::rights::gate::Closed;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::Duty;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::authenticator::SignedIn;
 use super::rights::{Authorized, ReadAccount, Subject};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 
 /// A user's reading of the audit log, of the list of all shares, or of other people's rights.
 #[derive(Debug)]

@@ -11,10 +11,10 @@ use skep_metadata::state::rights::Facts;
 use skep_metadata::state::rights::gate::{self, Closed, Person, Rules};
 use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{Command, UserRecord};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::authenticator::SignedIn;
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::sync_folder::is_home;
 

@@ -11,10 +11,10 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use skep_metadata::wire::meta::v1::{SignInRules, TicketDetails};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::secret::Secret;
 
 /// The OAuth scopes. They select claims and tokens, and have no effect on rights.
 pub(crate) const SCOPES: [&str; 6] =

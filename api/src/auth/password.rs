@@ -8,15 +8,15 @@ use argon2::{Argon2, Params};
 use skep_admission::Limit;
 use skep_admission::fair_queue::FairQueue;
 use skep_placement::ids::RecordId;
+use skep_ports::Random;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::auth::attempts::Standing;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::Random;
 use crate::request::account;
-use crate::secret::Secret;
 
 mod memory;
 
@@ -243,7 +243,7 @@ mod tests {
     use tokio::task::unconstrained;
 
     use super::{DUMMY_HASH, Passwords, RecordId, Standing, hash_password, limits};
-    use crate::secret::Secret;
+    use skep_ports::secret::Secret;
 
     fn secret(text: &str) -> Secret {
         Secret::new(text.to_owned())

@@ -13,16 +13,16 @@ use std::net::IpAddr;
 use skep_admission::Limit;
 use skep_admission::budget::{network_of, subnet_of};
 use skep_admission::fair_queue::FairQueue;
+use skep_ports::Random;
+use skep_ports::error_code::Failure;
+use skep_ports::secret::Secret;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::auth::attempts::{Attempts, Pace, Standing};
 use crate::auth::password::{Passwords, too_many_checks};
 use crate::auth::remembered::{Recall, RememberedPasswords, StoredPassword};
 use crate::auth::sign_in_queue;
-use crate::error_code::Failure;
 use crate::limits;
-use crate::ports::Random;
-use crate::secret::Secret;
 
 /// A password that a client has sent.
 #[derive(Clone, Copy, Debug)]
@@ -142,7 +142,7 @@ mod tests {
     use crate::auth::attempts::Standing;
     use crate::auth::password::{ReservedHasher, hash_password};
     use crate::auth::remembered::tests::Zeros;
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     const OFFICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
     static RIGHT: LazyLock<Secret> = LazyLock::new(|| Secret::new("correct horse".to_owned()));

@@ -15,11 +15,11 @@ use std::time::Duration;
 use ring::hmac;
 use skep_admission::budget::subnet_of;
 use skep_placement::ids::RecordId;
+use skep_ports::Random;
+use skep_ports::secret::Secret;
 use tokio::time::Instant;
 
 use crate::limits;
-use crate::ports::Random;
-use crate::secret::Secret;
 
 /// The stored password of a user or a link.
 #[derive(Clone, Copy, Debug)]

@@ -11,8 +11,8 @@ use skep_metadata::wire::meta::v1::{
     WebhookRecord,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::Random;
 
-use crate::ports::Random;
 use crate::service::mail::{MESSAGE_PURPOSE, PASSWORD_PURPOSE, REFRESH_TOKEN_PURPOSE};
 use crate::service::sealing::SealingKey;
 use crate::service::sign_in::{factors, id_token, key_pairs, rsa_key};

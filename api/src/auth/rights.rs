@@ -31,12 +31,12 @@ pub use self::action::{
 };
 use crate::auth::authenticator::SignedIn;
 use crate::auth::gate;
-use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::request::read_ids;
 use crate::service::audit::refused_item::refused_at;
 use crate::service::paths::place::{Place, moving_home};
 use crate::service::paths::user_path::UserPath;
+use skep_ports::error_code::{AuditRule, ErrorCode, Failure};
 
 /// The object of an authorization decision, such as a place or an account.
 pub trait Subject: Send + Sync {

@@ -4,8 +4,7 @@
 
 use http::HeaderMap;
 use http::header::{HOST, ORIGIN};
-
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// Checks the origin of a form. A client that sends neither header is not a browser, so it has no
 /// cookie that another site could abuse.

@@ -4,8 +4,8 @@
 use std::net::IpAddr;
 
 use skep_admission::fair_queue::{FairQueue, Turn};
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
 /// Waits until the request reaches the front of its address's queue.

@@ -6,8 +6,8 @@ use skep_metadata::state::people::profile_of;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord, UserRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::people::identity::record_id;
 
 /// A step between the password and the session.

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use ring::digest::{SHA256, digest};
 use skep_metadata::wire::meta::v1::{TicketDetails, TokenKind, TokenRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::Random;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::token;
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::Random;
-use crate::secret::Secret;
 
 /// The kinds of tickets that arrive by mail.
 pub(crate) const MAILED_KINDS: &[TokenKind] = &[TokenKind::Reset, TokenKind::Invitation];

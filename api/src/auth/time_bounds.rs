@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{UserRecord, WorkspaceRecord};
+use skep_ports::Clock;
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::handle::Metadata;
 
 use super::authenticator::{SignedIn, by_token_hash};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::Clock;
 use crate::service::Service;
 
 pub(crate) const DAY_MICROS: u64 = 86_400_000_000;

@@ -4,9 +4,8 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::digest::{SHA256, digest};
 use ring::hmac;
-
-use crate::ports::Random;
-use crate::secret::Secret;
+use skep_ports::Random;
+use skep_ports::secret::Secret;
 
 const HALF_BYTES: usize = 32;
 
@@ -63,8 +62,8 @@ pub fn form_proof_holds(session: &Secret, sent: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::{draw, form_proof, form_proof_holds, hash};
-    use crate::ports::Random;
-    use crate::secret::Secret;
+    use skep_ports::Random;
+    use skep_ports::secret::Secret;
 
     struct Counting;
 

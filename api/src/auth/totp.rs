@@ -6,10 +6,9 @@ use bytes::Bytes;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::digest::{SHA256, digest};
 use ring::hmac;
+use skep_ports::Random;
+use skep_ports::secret::Secret;
 use zeroize::Zeroizing;
-
-use crate::ports::Random;
-use crate::secret::Secret;
 
 const SEED_BYTES: usize = 20;
 

@@ -11,13 +11,13 @@ use skep_metadata::wire::meta::v1::{
     SignInCommand, SuspendAccount, UserRecord, command, identity_command, sign_in_command,
 };
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::Connector;
 use super::labels::RoleLabels;
 use super::person::{Membership, OutsidePerson};
 use super::recreated::RolesByGroup;
 use super::statement::Statement;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::{Service, command_of};
 

@@ -12,6 +12,7 @@ use futures_util::FutureExt;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use skep_metadata::system_view::SystemView;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
 use super::Connector;
@@ -24,7 +25,6 @@ use super::turns::ConnectorTurns;
 use crate::app::{App, Caller};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::token;
-use crate::error_code::{ErrorCode, Failure};
 use crate::outside_http::is_loopback;
 use crate::request::context::RequestContext;
 use crate::{limits, metrics};

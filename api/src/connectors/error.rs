@@ -4,10 +4,10 @@ use std::error::Error;
 use std::sync::LazyLock;
 
 use skep_admission::log_allowance::LogAllowance;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::outside::{ExchangeFault, error_line};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::outside_http::innermost;
-use crate::ports::outside::{ExchangeFault, error_line};
 
 /// The message for somebody who signs in during an outage. Its cause would name internal servers.
 pub(crate) const OUTAGE: &str = "your organisation's sign-in service is not available; try again \

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{Actor, ConfirmPerson, PutRole, RoleRecord, identity_command};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::accounts::ConnectorAccounts;
 use super::person::{OutsidePerson, one_line};
-use crate::error_code::{ErrorCode, Failure};
 
 /// The labels of all roles.
 pub(super) struct RoleLabels<'a> {

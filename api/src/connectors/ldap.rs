@@ -28,7 +28,7 @@ use crate::limits::{
     CONNECTOR_WAIT, DIRECTORY_ARRIVING_BYTES, DIRECTORY_ENTRIES, DIRECTORY_KEPT_BYTES,
     DIRECTORY_PAGE, DIRECTORY_SEARCH_WAIT, DIRECTORY_SIGN_IN_BYTES,
 };
-use crate::secret::Secret;
+use skep_ports::secret::Secret;
 
 const SUCCESS: u32 = 0;
 const NO_SUCH_OBJECT: u32 = 32;

@@ -7,6 +7,7 @@
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::UserRecord;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::accounts::{ConnectorAccounts, no_access};
 use super::error::ConnectorError;
@@ -15,7 +16,6 @@ use super::person::one_line;
 use super::settings::ConnectorSettings;
 use super::{Connector, contained};
 use crate::app::{App, Caller};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 

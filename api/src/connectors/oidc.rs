@@ -11,6 +11,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use skep_ports::secret::Secret;
 
 use self::claims::MissingClaims;
 use super::error::ConnectorError;
@@ -20,7 +21,6 @@ use super::settings::{ConnectorSettings, DISCOVERY_PATH, is_protected, or_defaul
 use super::tls;
 use crate::limits;
 use crate::outside_http::{self, Proxy, is_loopback};
-use crate::secret::Secret;
 
 /// Some providers do not decode client secrets, so no more than necessary is encoded.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');

@@ -13,6 +13,9 @@ use skep_metadata::state::name::folded_login;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{ConnectorRecord, UserRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::Random;
+use skep_ports::error_code::Failure;
+use skep_ports::secret::Secret;
 use tokio::time::{Instant, sleep};
 
 use super::accounts::ConnectorAccounts;
@@ -26,11 +29,8 @@ use crate::app::features::PasswordUse;
 use crate::auth::attempts::{Attempts, Pace};
 use crate::auth::authenticator::wrong_password;
 use crate::auth::remembered::{Recall, RememberedPasswords, StoredPassword};
-use crate::error_code::Failure;
-use crate::ports::Random;
 use crate::request::context::RequestContext;
 use crate::request::read_ids;
-use crate::secret::Secret;
 use crate::service::people::identity::record_id;
 use crate::{limits, metrics};
 

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use skep_ports::error_code::Failure;
+
 use super::accounts::ConnectorAccounts;
 use super::person::OutsidePerson;
 use super::statement::RoleKeys;
-use crate::error_code::Failure;
 use crate::service::people::identity::record_id;
 
 /// The roles of a directory, by the full name that their group last had.

@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
 use ring::hmac;
+use skep_ports::Random;
+use skep_ports::secret::Secret;
 use tokio::sync::Semaphore;
 
 use super::error::ConnectorError;
 use super::ldap::BindVerdict;
 use crate::limits;
-use crate::ports::Random;
-use crate::secret::Secret;
 
 /// The time in microseconds at which each refusal is forgotten, by its HMAC.
 type RefusalEnds = BTreeMap<[u8; 32], u64>;

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
+use skep_ports::secret::Secret;
+
 use super::Connector;
 use super::error::ConnectorError;
 use super::ldap::{DirectoryUse, LdapDirectory};
-use crate::secret::Secret;
 
 #[derive(Clone, Copy)]
 struct PreferredServer {

@@ -3,12 +3,12 @@
 
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::ldap::schema::{DirectorySchema, SECURITY_GROUPS};
 use super::person::is_short_name;
 use super::tls;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::outside_http::is_loopback;
 

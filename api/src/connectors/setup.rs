@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::connector_command::What;
 use skep_metadata::wire::meta::v1::{ConnectorRecord, DeleteConnector, GroupRole, PutConnector};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 use utoipa::ToSchema;
 
 use super::accounts::{named_account, operation};
@@ -17,9 +19,7 @@ use super::settings::ConnectorSettings;
 use super::{Connector, contained, matching};
 use crate::app::Caller;
 use crate::auth::resealing::CONNECTOR_PURPOSE;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::secret::Secret;
 use crate::service::id_bytes;
 use crate::service::people::identity::by_login;
 

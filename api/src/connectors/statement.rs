@@ -9,12 +9,12 @@ use skep_metadata::state::limits::ROLES_PER_USER_MAX;
 use skep_metadata::state::name::folded_login;
 use skep_metadata::wire::meta::v1::{ConfirmPerson, GroupRole, NamedAccount, UserRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::accounts::{ConnectorAccounts, is_closed_by_connector};
 use super::person::{Membership, OutsidePerson, one_line};
 use super::recreated::RolesByGroup;
 use super::restrictions::{gives_access, has_duty, restricting};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::paths::name::login_of;
 use crate::service::people::identity::record_id;

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::SuspendAccount;
 use skep_metadata::wire::meta::v1::connector_command::What;
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::workers::WorkerName;
 use utoipa::ToSchema;
 
@@ -19,7 +20,6 @@ use super::labels::RoleLabels;
 use super::statement::Statement;
 use super::{Connector, MINUTE_MICROS};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;

@@ -7,10 +7,10 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use skep_ports::tls::tls_provider;
 
 use super::error::ConnectorError;
 use crate::outside_tls::system_roots;
-use crate::ports::tls::tls_provider;
 
 /// Trusts the system's authorities and the given certificates.
 pub(super) fn client_config(pem: &str) -> Result<ClientConfig, ConnectorError> {

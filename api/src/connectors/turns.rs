@@ -10,12 +10,12 @@ use std::sync::{Arc, Mutex};
 use skep_admission::Limit;
 use skep_admission::budget::subnet_of;
 use skep_admission::fair_queue::{FairQueue, Turn};
+use skep_ports::error_code::Failure;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use crate::auth::password::too_many_checks;
 use crate::auth::sign_in_queue;
-use crate::error_code::Failure;
 use crate::limits;
 
 #[derive(Default)]

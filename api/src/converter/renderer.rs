@@ -5,8 +5,7 @@ use std::sync::LazyLock;
 
 use rustix::fs::{Access, access};
 use serde::{Deserialize, Serialize};
-
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// The number of a file's first bytes by which its format is recognised.
 pub(crate) const SIGNATURE_BYTES: usize = 1_024;

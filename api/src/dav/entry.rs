@@ -3,11 +3,11 @@
 use axum::response::Response;
 use http::HeaderValue;
 use http::request::Parts;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{index, owncloud};
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::download::{Disposition, DownloadMode, file_response};
 use crate::exchange::file_query::FileQuery;
 use crate::service::paths::user_path::UserPath;

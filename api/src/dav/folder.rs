@@ -4,11 +4,11 @@ use axum::body::Body;
 use axum::response::Response;
 use http::request::Parts;
 use skep_metadata::wire::meta::v1::Precondition;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{context, put, refuse_root};
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::put_headers::DescribedUpload;
 use crate::limits;
 use crate::request::body::read_whole;

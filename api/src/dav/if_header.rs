@@ -11,11 +11,11 @@ use http::request::Parts;
 use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::{StateList, StateTest};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::path;
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::{as_issued, split_tag};
 use crate::limits;
 use crate::request::conditions::{RequestConditions, token_of};

@@ -5,13 +5,13 @@ use axum::response::{IntoResponse, Response};
 use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION};
 use http::request::Parts;
 use http::{Method, StatusCode};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::path::Mount;
 use super::propfind::members::{ListedEntry, Members};
 use super::propfind::{home, workspaces};
 use super::xml::escaped;
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::dav_address::DavArea;
 use crate::request::quirks::Quirk;
 use crate::service::files::listing::ListRequest;

@@ -8,11 +8,11 @@ use bytes::Bytes;
 use http::header::{ALLOW, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, Method};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{absent, entry, error_response, folder, path, propfind, put};
 use crate::app::visit::Visit;
 use crate::auth::authenticator::LinkSession;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::body::read_whole;
 use crate::request::context::hash;

@@ -6,10 +6,10 @@ use skep_metadata::state::people::is_internal;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::auth::rights::{ChangeAccount, ReadContent};
-use crate::error_code::Failure;
 use crate::service::Service;
 use crate::service::files::tree::entry_id;
 use crate::service::paths::place::has_named_roots;

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use roxmltree::Node;
 use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::LockRecord;
+use skep_ports::error_code::Failure;
 
 use super::path::Mount;
 use super::xml::{DAV, bad, elements, escaped, is_dav, standalone};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::conditions::shown;
 use crate::service::files::locks::SeenLock;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderName};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::if_header::IfHeader;
 use super::lock_xml::{LockInfo, lock_response_xml};
@@ -15,7 +16,6 @@ use super::path::Mount;
 use super::{context, refuse_workspace, xml};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions;
 use crate::limits;
 use crate::request::conditions::{FENCE_HEADER, shown, token_of};
@@ -151,7 +151,7 @@ mod tests {
     use http::{HeaderMap, HeaderName, HeaderValue};
 
     use super::{is_deep, requested_timeout, token_to_refresh, token_to_release};
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     const TOKEN: &str = "opaquelocktoken:07070707-0707-0707-0707-070707070707";
 

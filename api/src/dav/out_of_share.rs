@@ -8,13 +8,13 @@
 use axum::response::Response;
 use http::request::Parts;
 use skep_metadata::wire::meta::v1::{Entry, Precondition};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::path::Mount;
 use super::transfer::{TransferHeaders, copy_parsed};
 use super::transfer_job::{earlier_answer, with_lists};
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::dav_address::DavArea;
 use crate::service::desktops::is_desktop;
 use crate::service::files::locks::{ConditionCheck, LockAccess};

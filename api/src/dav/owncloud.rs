@@ -6,10 +6,10 @@ use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{Entry, WorkspaceRecord};
 use skep_placement::chunk::{FileHasher, hash};
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, if_allowed};
-use crate::error_code::Failure;
 use crate::exchange::conditions::RIGHTS_SUFFIX;
 use crate::exchange::digest::hex;
 use crate::request::dav_address::DavArea;

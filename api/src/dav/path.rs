@@ -6,8 +6,8 @@ use std::borrow::Cow;
 
 use http::request::Parts;
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::dav_address::{DavAddress, DavArea, split_origin};
 use crate::service::paths::user_path::UserPath;
 use crate::service::sync_folder::SyncFolder;
@@ -216,7 +216,7 @@ mod tests {
     use http::Request;
 
     use super::{Mount, destination, of_uri};
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     #[test]
     fn paths_round_trip_through_urls() {

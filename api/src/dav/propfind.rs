@@ -21,6 +21,7 @@ use http::{HeaderMap, StatusCode};
 use roxmltree::Node;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use self::home::OtherWorkspaces;
 use self::members::{ListedEntry, Members, Subfolders};
@@ -34,7 +35,6 @@ use super::prefixes::Prefixes;
 use super::xml::{self, bad, elements, is_dav, name_of};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
 use crate::request::dav_address::DavArea;
 use crate::request::quirks::Quirk;
@@ -490,7 +490,7 @@ mod tests {
     use super::{ListedEntry, ListingDepth, Mount, PropertySelection, PropertyWriter};
     use crate::limits;
 
-    fn selection(inner: &str) -> Result<PropertySelection, crate::error_code::Failure> {
+    fn selection(inner: &str) -> Result<PropertySelection, skep_ports::error_code::Failure> {
         let text = format!("<D:propfind xmlns:D=\"DAV:\">{inner}</D:propfind>");
         PropertySelection::of(Document::parse(&text).expect("good XML").root_element())
     }

@@ -14,6 +14,7 @@ use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use roxmltree::Node;
+use skep_ports::error_code::Failure;
 
 use super::live::LiveProperty;
 use super::path::Mount;
@@ -22,7 +23,6 @@ use super::xml::{self, bad, elements, is_dav, name_of, standalone};
 use super::{context, refuse_workspace};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
-use crate::error_code::Failure;
 use crate::exchange::{conditions, http_date};
 use crate::service::files::bookmarks;
 use crate::service::files::locks::{ConditionCheck, LockAccess};

@@ -6,13 +6,13 @@ use axum::response::{AppendHeaders, IntoResponse, Response};
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, StatusCode};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::owncloud::FileIds;
 use super::path::Mount;
 use super::{link, refuse_root};
 use crate::app::Caller;
 use crate::app::failed_uploads::WatchedUpload;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::put_headers::{DescribedUpload, MTIME};
 use crate::request::context::RequestContext;
 use crate::request::dav_address::{DavAddress, DavArea};

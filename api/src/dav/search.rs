@@ -4,12 +4,12 @@ use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use roxmltree::Node;
+use skep_ports::error_code::Failure;
 
 use super::owncloud::OWNCLOUD;
 use super::prefixes::Prefixes;
 use super::propfind::multistatus;
 use super::xml::{self, bad, elements, is_dav, standalone};
-use crate::error_code::Failure;
 
 /// A search for one file id.
 pub(crate) struct IdSearch {

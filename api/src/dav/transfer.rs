@@ -7,13 +7,13 @@ use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use skep_metadata::wire::meta::v1::Precondition;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::out_of_share::{leaves_share, move_out_of_share};
 use super::transfer_job::{TransferMethod, earlier_answer, transfer_as_job};
 use super::{context, path, refuse_workspace};
 use crate::app::Caller;
 use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions;
 use crate::service::files::transfer::{TransferRequest, Transferred};
 use crate::service::files::tree::{DeleteRequest, StatRequest, is_folder};
@@ -210,7 +210,7 @@ mod tests {
     use http::{HeaderMap, HeaderValue, Request};
 
     use super::{Depth, depth, parse_headers};
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     fn parts(destination: &'static str, overwrite: Option<&'static str>) -> http::request::Parts {
         let mut request = Request::builder()

@@ -10,6 +10,7 @@ use axum::response::Response;
 use http::request::Parts;
 use skep_metadata::wire::meta::v1::{JobRecord, JobState, StateList};
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
 use super::context;
@@ -17,7 +18,6 @@ use super::if_header::IfHeader;
 use super::transfer::{TransferHeaders, marked_as_skipping, success_response};
 use crate::app::Caller;
 use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::conditions::RequestConditions;
 use crate::request::context::RequestContext;

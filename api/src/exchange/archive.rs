@@ -22,15 +22,15 @@ use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{EntryId, VersionId};
+use skep_ports::error_code::{ErrorCode, Failure, ScanRefusal};
+use skep_ports::transfer_retry::TransferRetry;
+use skep_ports::{BodyError, ByteStream};
 
 use self::encoder::{ZipEncoder, ZipEntry, ZipError};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadContent};
-use crate::error_code::{ErrorCode, Failure, ScanRefusal};
 use crate::exchange::download::{DownloadMode, attachment};
 use crate::limits;
-use crate::ports::transfer_retry::TransferRetry;
-use crate::ports::{BodyError, ByteStream};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::collected_size::CollectedSize;

@@ -10,9 +10,8 @@ use std::task::{Poll, ready};
 use futures_util::{StreamExt, stream};
 use http::HeaderMap;
 use http::header::CONTENT_TYPE;
-
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::{BodyError, ByteStream};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::{BodyError, ByteStream};
 
 const IS_FORM: &str = "the body is a form, not the file; send the file itself, as curl -T does. \
                        To store the form as it is, send it as application/octet-stream";

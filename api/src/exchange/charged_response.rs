@@ -9,9 +9,9 @@ use bytes::Bytes;
 use http_body_util::BodyExt;
 use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::Entry;
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::service::collected_size::CollectedSize;
 use crate::service::paths::user_path::UserPath;
 

@@ -14,9 +14,9 @@ use http::header::{
 };
 use skep_metadata::wire::meta::v1::Precondition;
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::http_date;
-use crate::error_code::{ErrorCode, Failure};
 
 /// The start of the part of a folder's ETag that tells sync clients of new rights. Conditions are
 /// about the folder, so they ignore it.

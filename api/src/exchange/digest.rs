@@ -9,8 +9,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use futures_util::{StreamExt, stream};
 use md5::{Digest as _, Md5};
 use ring::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY, SHA256, SHA512};
-
-use crate::ports::{BodyError, ByteStream};
+use skep_ports::{BodyError, ByteStream};
 
 /// A hash function that Skep can verify.
 #[derive(Debug)]

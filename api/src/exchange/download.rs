@@ -9,8 +9,8 @@ use http::header::{
 };
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::{ReadDecision, Validators, for_read, if_range_matches};
 use crate::exchange::http_date;
 use crate::exchange::media_type::media_type;

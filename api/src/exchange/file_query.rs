@@ -3,10 +3,10 @@
 use axum::extract::Query;
 use http::{HeaderMap, Uri};
 use serde::Deserialize;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::conditions::version_id;
 use super::range::{parse_range, prefetch_range};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::content::OpenRequest;
 
 /// The selected version. The default is the current one.

@@ -6,13 +6,13 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::HeaderMap;
 use skep_metadata::wire::meta::v1::EditorSave;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::body_screen::BodyScreen;
 use super::digest::Digests;
 use super::{conditions, http_date};
 use crate::app::Caller;
 use crate::auth::rights::WriteContent;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::content::extras::PutExtras;
 use crate::service::content::{PutRequest, PutResult};

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
-
-use crate::error_code::Failure;
 
 /// The body of an error response.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]

@@ -14,10 +14,10 @@ use axum::routing::{MethodFilter, MethodRouter};
 use futures_util::future::BoxFuture;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::wire::RestFailure;
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 
 type PendingResponse = BoxFuture<'static, Response>;

@@ -8,13 +8,13 @@ use cookie::SameSite;
 use http::HeaderMap;
 use http::header::{HOST, ORIGIN};
 use http::request::Parts;
+use skep_ports::secret::Secret;
 
 use crate::app::App;
 use crate::auth::credentials::{Credentials, SESSION_COOKIE};
 use crate::limits;
 use crate::request::context::Transport;
 use crate::request::cookies::CookieNaming;
-use crate::secret::Secret;
 
 const FLOW_COOKIE: &str = "skep_sign_in";
 

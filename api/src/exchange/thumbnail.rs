@@ -3,10 +3,10 @@
 use axum::response::{IntoResponse, Response};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
 use http::{HeaderMap, StatusCode};
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::auth::rights::{PreviewContent, ViewContent};
-use crate::error_code::Failure;
 use crate::service::content::OpenRequest;
 use crate::service::paths::user_path::UserPath;
 use crate::thumbnails::etag;

@@ -17,15 +17,15 @@ use serde_json::Value;
 use skep_admission::budget::BudgetPermit;
 use skep_admission::log_allowance::LogAllowance;
 use skep_placement::ids::RecordId;
+use skep_ports::ByteStream;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::protocols::Interface;
 
 use crate::app::refusals::Refused;
 use crate::app::{App, Caller};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::limits;
 use crate::metrics;
-use crate::ports::ByteStream;
-use crate::ports::protocols::Interface;
 use crate::request::body::{BodyBuffer, BodyProgress, Leftover, streamed};
 use crate::request::context::RequestContext;
 use crate::service::collected_size::CollectedSize;

@@ -6,6 +6,8 @@ use bytes::Bytes;
 use futures_util::stream;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::Precondition;
+use skep_ports::ByteStream;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 use zip::ZipWriter;
 use zip::result::ZipResult;
@@ -13,8 +15,6 @@ use zip::write::SimpleFileOptions;
 
 use super::{document, settings};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::ByteStream;
 use crate::service::content::PutRequest;
 use crate::service::content::extras::PutExtras;
 use crate::service::files::tree::entry_id;

@@ -9,15 +9,15 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::Url;
 use roxmltree::{Document, ParsingOptions};
 use skep_metadata::wire::meta::v1::OfficeSettings;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::outside::{OutsideServer, contain, error_line};
 use tokio::time::Instant;
 
 use super::{health, limits};
 use crate::app::App;
 use crate::app::editor_memory::{Discovery, FetchedDiscovery};
-use crate::error_code::{ErrorCode, Failure};
 use crate::outside_http::{self, Proxy};
 use crate::outside_tls::client_config;
-use crate::ports::outside::{OutsideServer, contain, error_line};
 use crate::request::xml_piece::{Piece, first_piece};
 
 #[derive(Debug, thiserror::Error)]

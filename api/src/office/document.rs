@@ -11,15 +11,15 @@ use skep_metadata::wire::meta::v1::{
     Entry, LockKind, LockRecord, Precondition, RemoveLock, SetLock, VersionRecord, tree_command,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::{health, limits};
 use crate::app::{App, Caller};
 use crate::auth::authenticator::by_token_hash;
 use crate::auth::rights::{ReadContent, ReadTree, WriteContent, WriteTree, if_allowed};
 use crate::auth::token;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::content::{OpenFile, OpenRequest};
 use crate::service::files::locks::LocksBelow;
 use crate::service::files::tree::entry_of;

@@ -4,12 +4,12 @@ use std::sync::PoisonError;
 
 use futures_util::future::BoxFuture;
 use skep_admission::out_of_line;
+use skep_ports::Warning;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::{discovery, limits};
 use crate::app::App;
-use crate::ports::Warning;
 
 /// Checks the office editor regularly while editing is on, so that the status warns before people
 /// notice. It ends when `stop` is cancelled.

@@ -1,12 +1,12 @@
 //! Gives a browser what it must post to the editor to open a file.
 
 use serde::{Deserialize, Serialize};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::document::Document;
 use super::{discovery, limits, settings};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::{StatRequest, entry_id, parse_entry_id};
 use crate::service::sign_in::editor_token;
 

@@ -6,11 +6,11 @@ use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{ClusterCommand, OfficeSettings, cluster_command, command};
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::{discovery, health, limits};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 
 /// The settings that an administrator chooses.
 #[derive(Debug, Default, Deserialize, Serialize, ToSchema)]

@@ -12,9 +12,9 @@ use axum::response::Response;
 use http::HeaderMap;
 use http::header::ACCEPT_LANGUAGE;
 use maud::{Markup, html};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::organisation;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::service::language::Language;
 

@@ -14,19 +14,19 @@ use axum::response::{IntoResponse, Redirect, Response};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, SET_COOKIE};
 use serde::Deserialize;
 use skep_metadata::wire::meta::v1::TokenKind;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use self::pages::{Door, StepForm};
 use crate::app::App;
 use crate::auth::oauth::{Authorization, client_name};
 use crate::auth::steps;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::site::Site;
 use crate::exchange::wire::Context;
 use crate::pages::language::text;
 use crate::pages::web::form;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::sign_in::device::DeviceRequest;
 use crate::service::sign_in::{SignInFor, SignInProgress, StepInput};
 

@@ -8,8 +8,7 @@
 use bytes::Bytes;
 use skep_admission::fair_share;
 use skep_placement::ids::RecordId;
-
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// Names the account of the current request, unless it has too many requests in flight.
 pub(crate) async fn admit(account: RecordId) -> Result<(), Failure> {

@@ -13,11 +13,11 @@ use futures_util::{Stream, StreamExt, stream};
 use skep_admission::budget::{Budget, BudgetPermit};
 use skep_admission::fair_share;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::{BodyError, ByteStream};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::{BodyError, ByteStream};
 
 /// Streams a body. The stream ends with an error if the connection breaks or no data arrives for
 /// [`limits::BODY_SILENCE`].
@@ -219,8 +219,8 @@ mod tests {
     use tokio::time::{Instant, sleep};
 
     use super::{BodyBuffer, Leftover, read_whole, streamed, with_idle_timeout};
-    use crate::error_code::ErrorCode;
-    use crate::ports::BodyError;
+    use skep_ports::BodyError;
+    use skep_ports::error_code::ErrorCode;
 
     #[tokio::test]
     async fn a_body_is_read_up_to_its_limit() {
@@ -284,7 +284,7 @@ mod tests {
         leftover.discard().await;
         let rest = std::mem::replace(
             &mut *shared.lock().expect("not poisoned"),
-            (Box::pin(stream::empty()) as crate::ports::ByteStream).fuse(),
+            (Box::pin(stream::empty()) as skep_ports::ByteStream).fuse(),
         );
         assert_eq!(rest.count().await, 0, "all was read");
     }

@@ -6,8 +6,8 @@
 use bytes::Bytes;
 use http::HeaderMap;
 use skep_metadata::wire::meta::v1::{Command, StateList, TreeCommand, command, tree_command};
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::headers::find;
 

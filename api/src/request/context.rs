@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use skep_admission::client_connection::ClientConnection;
+use skep_ports::Random;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
 use http::HeaderMap;
@@ -14,9 +16,7 @@ use skep_metadata::wire::meta::v1::{Actor, AuditReads, Command, Idempotency, Req
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::RecordId;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::Random;
 use crate::request::conditions::RequestConditions;
 use crate::request::sync_request::SyncRequest;
 
@@ -365,7 +365,7 @@ impl RequestContext {
     /// body `took`, within limits, because the client would otherwise have to send it all again.
     pub(crate) fn after_transfer(&self, took: Duration) -> Self {
         self.until(
-            Instant::now() + took.min(crate::ports::limits::TRANSFER_METADATA_WAIT).max(self.wait),
+            Instant::now() + took.min(skep_ports::limits::TRANSFER_METADATA_WAIT).max(self.wait),
         )
     }
 
@@ -416,7 +416,7 @@ mod tests {
     use skep_placement::ids::RecordId;
 
     use super::{IDEMPOTENCY_KEY_HEADER, IdempotentRequest, request_id};
-    use crate::ports::Random;
+    use skep_ports::Random;
 
     fn sent(key: &str) -> HeaderMap {
         HeaderMap::from_iter([(

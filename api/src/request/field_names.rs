@@ -2,7 +2,7 @@
 //!
 //! A guess only words a refusal. No request is ever served as if it had sent the guessed field.
 
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// The length in characters beyond which a name is neither compared nor repeated.
 const NAME_CHARS_MAX: usize = 64;

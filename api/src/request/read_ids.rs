@@ -24,13 +24,13 @@ use skep_admission::{boxed, out_of_line};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Answer, Command, Query};
 use skep_placement::ids::GroupId;
+use skep_ports::{Proposal, Written};
 use skep_raft::consensus::EarlyRead;
 use skep_raft::errors::{ProposeError, QueryError};
 use skep_raft::handle::{Metadata, Proposed};
 use tokio::time::Instant;
 
 use crate::limits;
-use crate::ports::{Proposal, Written};
 
 tokio::task_local! {
     static CURRENT: ReadIds;
@@ -186,7 +186,7 @@ impl Drop for CommandInFlight {
 
 /// Commits a content as a command of the current request. See [`UnnamedContent::commit`].
 ///
-/// [`UnnamedContent::commit`]: crate::ports::UnnamedContent::commit
+/// [`UnnamedContent::commit`]: skep_ports::UnnamedContent::commit
 pub(crate) async fn commit(
     written: Written,
     command: impl Into<Proposal>,

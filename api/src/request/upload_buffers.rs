@@ -15,11 +15,11 @@ use skep_admission::Limit;
 use skep_admission::budget::{Budget, network_of};
 use skep_admission::fair_queue::{FairQueue, Turn};
 use skep_placement::ids::RecordId;
+use skep_ports::ByteStream;
+use skep_ports::error_code::Failure;
 use tokio::time::timeout;
 
-use crate::error_code::Failure;
 use crate::limits;
-use crate::ports::ByteStream;
 use crate::request::account;
 use crate::request::body::{Leftover, streamed};
 

@@ -3,11 +3,11 @@
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::InboxQuery;
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use crate::app::Caller;
 use crate::auth::rights::if_allowed;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;

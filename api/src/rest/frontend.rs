@@ -10,11 +10,11 @@ use axum::response::IntoResponse;
 use http::HeaderMap;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use serde::Serialize;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::cells_fields::is_strict;
 use crate::app::{App, Caller};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::url_of;
 use crate::exchange::wire::{Context, RestResult, answer};
 use crate::request::context::Transport;

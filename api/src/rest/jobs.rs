@@ -4,6 +4,7 @@ use axum::extract::Path;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use skep_metadata::wire::meta::v1::{JobRecord, JobState};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::messages::{
     ControlJobRequest, ControlJobResponse, JobMessage, JobsCollection, ListJobsRequest,
@@ -11,7 +12,6 @@ use super::messages::{
 };
 use crate::app::Caller;
 use crate::auth::rights::{Action, Authorized, ReadContent, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::limits;

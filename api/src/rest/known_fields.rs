@@ -10,9 +10,9 @@ use serde::de::{
     DeserializeOwned, DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor,
 };
 use serde_json::{Map, Value, json};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::{RestRequest, check_value_count};
 use crate::request::field_names::{check_parameters, is_empty, unknown_field};
 

@@ -216,8 +216,8 @@ pub(crate) struct BackgroundJob {
 #[cfg(test)]
 mod tests {
     use super::{BulkRequest, CreateNodesRequest, Pagination, SessionRequest, TreeNode};
-    use crate::error_code::{ErrorCode, Failure};
     use crate::exchange::rest_error::RestError;
+    use skep_ports::error_code::{ErrorCode, Failure};
 
     #[test]
     fn pages_are_counted_also_at_and_past_the_end() {

@@ -85,7 +85,7 @@ pub(crate) struct WorkspaceSummary {
 pub(crate) async fn start(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let seen = caller.service().workspaces_of(caller.own()?, caller.view())?;
-    let user = caller.view().user(caller.user()).map_err(crate::error_code::Failure::from)?;
+    let user = caller.view().user(caller.user()).map_err(skep_ports::error_code::Failure::from)?;
     let workspaces = seen.iter().map(|seen| WorkspaceSummary {
         uuid: seen.uuid(),
         slug: seen.record.slug.clone(),

@@ -15,10 +15,10 @@ use skep_metadata::state::people::parse_role;
 use skep_metadata::state::resource_policy::Visibility;
 use skep_metadata::wire::meta::v1::ResourcePolicy;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::files::namespaces::policy_of;
 use super::messages::PolicyMessage;
-use crate::error_code::Failure;
 use crate::service::people::malformed;
 
 /// Returns the policy rows (access rules) that are in force for an object.

@@ -9,8 +9,8 @@ mod references;
 
 use crate::app::Caller;
 use crate::auth::duties::oversee;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::RestRequest;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// Authenticates an administrator, before the body is parsed.
 async fn administrator(request: &RestRequest) -> Result<Caller, Failure> {

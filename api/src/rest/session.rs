@@ -6,6 +6,8 @@ use axum::extract::State;
 use axum::response::IntoResponse;
 use http::header::SET_COOKIE;
 use skep_metadata::wire::meta::v1::TokenKind;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::messages::{AuthToken, SessionRequest, SessionResponse};
 use crate::app::App;
@@ -13,12 +15,10 @@ use crate::auth::oauth::Authorization;
 use crate::auth::same_site;
 use crate::auth::steps::SignInStep;
 use crate::auth::totp::Seed;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::site::Site;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::limits;
-use crate::secret::Secret;
 use crate::service::sign_in::sessions::NewToken;
 use crate::service::sign_in::{SignInFor, SignInProgress, StepInput};
 

@@ -18,10 +18,10 @@ use axum::response::Response;
 use http::HeaderMap;
 use http::header::{ETAG, IF_MATCH};
 use skep_metadata::wire::meta::v1::{ResourcePolicy, WorkspaceScope};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::messages::{DoneResponse, PolicyMessage, SentNode};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::as_issued;
 use crate::exchange::wire::{RestResult, answer};
 use crate::limits;

@@ -11,12 +11,12 @@ use axum::response::Response;
 use http::Uri;
 use serde::Deserialize;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::IntoParams;
 
 use super::messages::DoneResponse;
 use crate::app::Caller;
 use crate::auth::rights::Account;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::answer;
 use crate::request::field_names::check_parameters;
 use crate::service::people::identity::{by_login, record_id};

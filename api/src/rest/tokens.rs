@@ -6,13 +6,13 @@ use axum::extract::{Path, State};
 use http::HeaderMap;
 use skep_metadata::wire::meta::v1::TokenRecord;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::messages::{
     DoneResponse, PersonalTokenRequest, PersonalTokenResponse, TokenMessage, TokensRequest,
     TokensResponse,
 };
 use crate::app::{App, Caller};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::request::field_names::{check_parameters, unknown_field};

@@ -6,6 +6,7 @@ use axum::extract::{Path, State};
 use http::HeaderMap;
 use serde::Serialize;
 use skep_metadata::wire::meta::v1::Permission;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 use utoipa::ToSchema;
 
@@ -13,7 +14,6 @@ use super::messages::{DoneResponse, GrantRequest};
 use super::sharing::hand_over::report::{ReportedShare, SharesReport};
 use super::sharing::ownerless_homes::HomeMessage;
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer};
 use crate::service::paths::all_homes;

@@ -14,12 +14,12 @@ use serde_json::{Map, Value};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Permission, WorkspaceRecord, WorkspaceScope};
 use skep_placement::ids::{EntryId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use self::search::WorkspaceSearch;
 use super::messages::{DoneResponse, SentNode};
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::limits;
@@ -462,7 +462,7 @@ mod tests {
     use skep_metadata::wire::meta::v1::{Permission, WorkspaceRecord};
 
     use super::{PutWorkspaceRequest, attributes, attributes_text, root_folders};
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     #[test]
     fn attributes_are_read_as_clients_write_them() {

@@ -17,14 +17,14 @@ use axum::routing::any;
 use axum::{Extension, Router};
 use futures_util::FutureExt;
 use skep_admission::fair_share::Meter;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::protocols::Interface;
+use skep_ports::protocols::ProtocolMeter;
 
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::read_pacer::ReadPacer;
 use crate::exchange::wire::{Context, RestFailure};
 use crate::limits;
-use crate::ports::protocols::Interface;
-use crate::ports::protocols::ProtocolMeter;
 
 mod account_events;
 mod chat;

@@ -12,13 +12,13 @@ use s3s::S3ErrorCode as Code;
 use skep_metadata::state::name::{composed, is_composed};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::TokenRecord;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::call::header;
 use super::failure::{S3Failure, S3Result};
 use super::operation::is_form;
 use super::public::routes::is_for_bucket;
 use crate::app::{App, Caller};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::request::facts::path_fact;
 use crate::request::headers::find;

@@ -5,12 +5,12 @@ use http::header::{ALLOW, LAST_MODIFIED, RETRY_AFTER};
 use http::{HeaderMap, StatusCode};
 use s3s::S3ErrorCode as Code;
 use skep_metadata::state::object_id;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::bucket::buckets::REGION;
 use super::call::set_header;
 use super::{version_id, xml};
 use crate::app::refusals::Refused;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::http_date;
 use crate::exchange::wire::seconds;
 

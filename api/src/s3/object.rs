@@ -14,6 +14,7 @@ pub(super) mod thumbnail;
 use futures_util::stream;
 use http::Method;
 use skep_metadata::wire::meta::v1::{CurrentRecord, PartRecord, VersionProperties, VersionRecord};
+use skep_ports::ByteStream;
 
 use super::Address;
 use super::call::Call;
@@ -25,7 +26,6 @@ use crate::exchange::conditions::Validators;
 use crate::exchange::media_type::media_type;
 use crate::exchange::range::{parse_range, prefetch_range};
 use crate::exchange::wire::seconds;
-use crate::ports::ByteStream;
 use crate::service::content::{self, OpenFile, OpenRequest};
 use crate::service::objects;
 

@@ -13,6 +13,7 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use s3s::S3ErrorCode as Code;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{PublicReading, WorkspaceRecord};
+use skep_ports::error_code::Failure;
 
 use super::bucket::{buckets, list};
 use super::call::Call;
@@ -23,7 +24,6 @@ use super::{Address, left_out};
 use crate::app::{App, Caller};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::if_allowed;
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::objects::buckets::find;
 use crate::service::people::identity::record_id;

@@ -10,11 +10,11 @@ use skep_metadata::wire::meta::v1::{
     command, content_command, query,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::{clamd, limits};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::content::verdict::release_id;
 use crate::service::lookup::datasource_named;
 use crate::service::objects::buckets;

@@ -8,12 +8,12 @@ use std::time::Duration;
 use bytes::{Buf, Bytes};
 use futures_util::{TryStreamExt, stream};
 use skep_metadata::wire::meta::v1::{Verdict, VerdictKind};
+use skep_ports::{BodyError, ByteStream};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::limits;
-use crate::ports::{BodyError, ByteStream};
 
 /// The reason in the verdict on bytes that the scanner has not accepted.
 pub(super) const TOO_LONG: &str = "it is longer than the scanner's StreamMaxLength";

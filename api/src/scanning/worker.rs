@@ -8,11 +8,11 @@ use skep_metadata::wire::meta::v1::{
     NewVerdict, PutVerdicts, ScanTarget, ScannerSettings, answer, query,
 };
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
 use skep_raft::workers::WorkerName;
 use tokio::time::sleep;
 
 use super::{clamd, judge_large, limits, not_scanned, note_fault, pieces, scan, store};
-use crate::error_code::Failure;
 use crate::service::cluster::led_groups::{LedGroups, WorkLeft};
 use crate::service::content::verdict::scanner_of;
 use crate::service::{Service, required};

@@ -6,6 +6,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_admission::Limit;
 use skep_placement::ids::{DatasourceId, NodeId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::peer_requests::PeerRequest;
 use tokio::time::{Instant, timeout};
 
 use super::group_index::{GroupIndex, IndexState};
@@ -13,8 +15,6 @@ use super::index::SearchIndex;
 use super::passage::PassageFinder;
 use super::{Passage, Search, SearchHit, SearchScope, SearchTerms, SubtreeKey};
 use super::{limits, on_blocking_thread};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::peer_requests::PeerRequest;
 use crate::request::account;
 use crate::service::Service;
 

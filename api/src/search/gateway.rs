@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use skep_placement::ids::{DatasourceId, NodeId};
+use skep_ports::error_code::Failure;
+use skep_ports::peer_requests::LiveNodes;
 use tokio::time::Instant;
 
 use super::calls::{IndexAddress, IndexQuestion};
@@ -14,8 +16,6 @@ use super::group_index::IndexState;
 use super::holders::IndexHolders;
 use super::{Passage, SearchHit, SearchScope, SearchTerms, SubtreeKey, limits};
 use crate::app::{App, Caller};
-use crate::error_code::Failure;
-use crate::ports::peer_requests::LiveNodes;
 
 /// The indexes that answer one search.
 #[derive(Debug, Default)]

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use skep_placement::ids::{DatasourceId, NodeId};
+use skep_ports::error_code::Failure;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -15,7 +16,6 @@ use super::calls::{IndexAddress, IndexQuestion};
 use super::group_index::IndexState;
 use super::index_task::IndexTask;
 use super::{Search, limits};
-use crate::error_code::Failure;
 use crate::service::Service;
 
 pub(super) struct IndexKeeper<'a> {

@@ -6,11 +6,11 @@ use skep_convert::text::{TextEncoding, TextExtent};
 use skep_metadata::wire::meta::v1::{ContentQuery, Entry, EntryKind, EntryPath};
 use skep_placement::ids::DatasourceId;
 use skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::limits;
 use super::request::extension_of;
 use crate::converter::ConverterTask;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::Service;
 
 /// The name of an empty field of the index. Raise its number when files start to yield other text:

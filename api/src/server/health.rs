@@ -11,10 +11,10 @@ use axum::routing::get;
 use axum::{Json, Router};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, StatusCode, Uri};
+use skep_ports::Readiness;
 
 use crate::app::App;
 use crate::exchange::wire::RestFailure;
-use crate::ports::Readiness;
 use crate::request::context::RequestContext;
 
 pub(crate) fn routes() -> Router<App> {

@@ -16,6 +16,9 @@ use skep_admission::boxed;
 use skep_admission::budget::id_of_network;
 use skep_admission::fair_share::Meter;
 use skep_admission::log_allowance::LogAllowance;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::protocols::Interface;
+use skep_ports::protocols::ProtocolMeter;
 use tokio::time::Instant;
 
 use super::group_guesses::GroupGuesses;
@@ -28,12 +31,9 @@ use crate::app::failed_uploads::UploadAttempt;
 use crate::app::refusals::Refused;
 use crate::app::{App, remote_or_unspecified};
 use crate::auth::gate::admit_stranger;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::peers::allow_peers;
 use crate::exchange::put_headers::MTIME;
 use crate::exchange::wire::RestFailure;
-use crate::ports::protocols::Interface;
-use crate::ports::protocols::ProtocolMeter;
 use crate::request::client_address::client_address;
 use crate::request::conditions::RequestConditions;
 use crate::request::context::{

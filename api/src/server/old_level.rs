@@ -4,8 +4,9 @@
 //! level. Monitoring and the operator's changes of the cluster pass, because the level can rise
 //! only after a dead node has been removed.
 
+use skep_ports::error_code::{ErrorCode, Failure};
+
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 
 use super::health;

@@ -3,11 +3,11 @@
 use axum::body::{Body, to_bytes};
 use bytes::Bytes;
 use http::{Method, Request, Response};
+use skep_ports::error_code::{ErrorCode, Failure};
 use tower::ServiceExt;
 
 use crate::app::App;
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::OperatorCall;
 

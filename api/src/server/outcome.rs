@@ -15,13 +15,13 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::StatusCode;
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use skep_ports::BodyError;
+use skep_ports::error_code::Failure;
+use skep_ports::protocols::Interface;
+use skep_ports::protocols::ProtocolMeter;
 
 use crate::app::refusals::Refused;
-use crate::error_code::Failure;
 use crate::metrics;
-use crate::ports::BodyError;
-use crate::ports::protocols::Interface;
-use crate::ports::protocols::ProtocolMeter;
 
 /// Counts a response. One that is streamed reaches the metrics when it ends.
 pub(super) fn count(
@@ -111,8 +111,8 @@ mod tests {
     use futures_util::stream;
 
     use super::*;
-    use crate::error_code::ErrorCode;
-    use crate::ports::protocols::ProtocolMeters;
+    use skep_ports::error_code::ErrorCode;
+    use skep_ports::protocols::ProtocolMeters;
 
     async fn failures(response: Response) -> u64 {
         let meters = ProtocolMeters::default();

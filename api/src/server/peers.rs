@@ -4,10 +4,10 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use skep_admission::out_of_line;
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::Failure;
+use skep_ports::peer_requests::PeerRequest;
 
 use crate::app::App;
-use crate::error_code::Failure;
-use crate::ports::peer_requests::PeerRequest;
 use crate::service::group_watch::applied;
 
 impl App {

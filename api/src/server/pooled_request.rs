@@ -19,8 +19,8 @@ use http::header::CONNECTION;
 use http::{HeaderValue, Version};
 use http_body::{Body as _, Frame, SizeHint};
 use skep_admission::client_connection::ClientConnection;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::RestFailure;
 
 const EVICTED: &str = "the request was ended, because the node has too many connections";

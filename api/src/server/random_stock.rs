@@ -4,8 +4,9 @@
 
 use std::sync::{Mutex, PoisonError};
 
+use skep_ports::Random;
+
 use crate::app::App;
-use crate::ports::Random;
 
 const STOCK_BYTES: usize = 512;
 

@@ -15,8 +15,8 @@ use http_body::Body as _;
 use skep_admission::budget::Budget;
 use skep_admission::fair_share::{Meter, MeteredStream, pause};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::{charged_piece, hold_until_sent};
 use crate::exchange::wire::RestFailure;
 use crate::limits;

@@ -2,9 +2,9 @@
 
 use skep_metadata::state::rights::Target;
 use skep_metadata::wire::meta::v1::{Query, StatQuery, answer, query};
+use skep_ports::error_code::Failure;
 
 use super::Service;
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::files::tree::entry_id;
 use crate::service::paths::place::Place;

@@ -23,13 +23,13 @@ use skep_metadata::wire::meta::v1::{
     RecentQuery, answer, command, people_command, people_query, query,
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::Failure;
 use tokio::time::Instant;
 
 use super::jobs::worker::cluster_context;
 use super::{Service, command_of, id_bytes, required};
 use crate::app::Caller;
 use crate::auth::rights::{Action, Authorized, ChangeAccount, ReadAccount, Subject};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::paths::by_id::entry_finder::{EntryFinder, ReadableEntry};

@@ -21,11 +21,11 @@ use skep_metadata::wire::meta::v1::{
     answer, command, identity_command, query,
 };
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{Service, id_bytes, required};
 use crate::auth::duties::Oversight;
 use crate::auth::rights::{Action, Administer, Authorized, Cluster, ReadAccount, Subject};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::request::facts::for_the_record;

@@ -3,11 +3,11 @@
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::cluster_command;
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
+use skep_ports::{ActionMode, ClusterAction, NodeReplacement, PreparedAction};
 
 use super::Service;
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::Failure;
-use crate::ports::{ActionMode, ClusterAction, NodeReplacement, PreparedAction};
 use crate::request::context::RequestContext;
 
 pub(crate) mod backup;

@@ -5,13 +5,13 @@
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{Answer, ContentQuery, Query, answer, query};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
+use skep_ports::{ByteStream, ReadRequest};
 use tokio::time::Instant;
 
 use super::Service;
 use super::content::unrestored;
-use crate::error_code::Failure;
 use crate::limits;
-use crate::ports::{ByteStream, ReadRequest};
 
 impl Service {
     /// Public: the search index reads everything. Its hits are checked for each caller.

@@ -6,8 +6,8 @@ use skep_admission::client_connection::ClientConnection;
 use skep_metadata::query::{notes_bytes, path_bytes};
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
 /// The estimated size of the results that a request has collected so far. It holds a share of the

@@ -12,15 +12,15 @@ use futures_util::StreamExt;
 use skep_admission::out_of_line;
 use skep_metadata::wire::meta::v1::{Absence, Entry, Precondition, PutFile};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::{ByteStream, ContentWriteRequest, Written};
 use tokio::time::Instant;
 
 use self::extras::PutExtras;
 use self::upload_pin::{UploadPin, arrives_promptly};
 use super::{Service, id_bytes};
 use crate::auth::rights::{Authorized, WriteContent};
-use crate::error_code::{ErrorCode, Failure};
 use crate::metrics;
-use crate::ports::{ByteStream, ContentWriteRequest, Written};
 use crate::request::context::RequestContext;
 use crate::service::content::quota::Growth;
 use crate::service::files::tree::{is_folder, parent_fault};

@@ -10,9 +10,9 @@ pub(crate) mod hashed_ids;
 pub(crate) mod workspaces;
 
 use skep_metadata::state::rights::{self, Action, Decision, Resource};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::quirks::Quirk;
 
 /// The one reason for all stubs, so that it does not tell what has become of a workspace.

@@ -10,12 +10,12 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use skep_metadata::keys::SignalKey;
 use skep_metadata::wire::meta::v1::{ChangesPage, answer, people_query, query};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{Service, required};
-use crate::error_code::Failure;
 use crate::limits;
 
 pub(crate) mod applied;

@@ -9,6 +9,7 @@ use skep_metadata::wire::meta::v1::{
     CancelJob, CreateJob, JobCommand, JobRecord, JobState, TokenKind, command, job_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
 use super::{Service, id_bytes};
@@ -17,7 +18,6 @@ use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeJob, Cluster, Job, ReadAccount, ReadContent,
     ReadJob, Subject, WriteTree,
 };
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::account;
 use crate::request::context::RequestContext;

@@ -2,8 +2,7 @@
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{DatasourceRecord, VersioningPolicyRecord, WorkspaceRecord};
-
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// Looks up a datasource by name.
 pub(crate) fn datasource_named(view: &SystemView, name: &str) -> Result<DatasourceRecord, Failure> {

@@ -19,16 +19,16 @@ use skep_metadata::wire::meta::v1::{
     MailRecord, MailSecurity, MailSettings, QueueMails, UserRecord,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::outside::error_line;
+use skep_ports::secret::Secret;
 
 use super::people::attributes::language_of;
 use super::system_turns::CommandLane;
 use super::{Service, id_bytes};
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::outside::error_line;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::language::Language;
 
 pub(crate) const MESSAGE_PURPOSE: &str = "mail";

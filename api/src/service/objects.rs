@@ -38,7 +38,7 @@ use super::id_bytes;
 use super::paths::user_path::UserPath;
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteContent, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// The entry that a key names. `a` and `a/` have one path, but never name the same entry.
 #[derive(Clone, Debug)]

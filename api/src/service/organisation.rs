@@ -8,11 +8,11 @@ use base64::engine::general_purpose::STANDARD;
 use skep_metadata::state::limits::LOGO_BYTES_MAX;
 use skep_metadata::wire::meta::v1::{ClusterCommand, Organisation, cluster_command, command};
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use self::accent::Colour;
 use super::Service;
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::language::Language;
 

@@ -22,13 +22,13 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::identity_command::What;
 use skep_metadata::wire::meta::v1::{Duty, UserRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::is_outdated;
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::duties;
 use crate::auth::rights::{ChangeAccount, ReadAccount, Subject};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
 /// A user who looks at other people, and the system view that decides whom that user may see.

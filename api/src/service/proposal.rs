@@ -19,6 +19,8 @@ use skep_metadata::wire::meta::v1::{
     Command, PutFile, Reach, RejectionCode, TreeCommand, command, tree_command,
 };
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{AuditRule, ErrorCode, Failure};
+use skep_ports::{Proposal, Written};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
 use tokio::time::Instant;
@@ -28,9 +30,7 @@ use super::system_turns::{CommandLane, SystemTurn};
 use super::{Service, command_of};
 use crate::auth::gate;
 use crate::auth::rights::{Action, Authorized, Subject, is_write};
-use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
-use crate::ports::{Proposal, Written};
 use crate::request::account;
 use crate::request::context::RequestContext;
 use crate::request::read_ids;

@@ -12,12 +12,12 @@ use skep_admission::out_of_line;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{Answer, Query, answer, query};
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::Failure;
 use tokio::time::Instant;
 
 use self::past_use::PastUse;
 use super::Service;
 use crate::auth::rights::{Action, Authorized, Subject};
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::request::read_ids;
 use crate::service::files::tree::{StatRequest, absent_or_fault};

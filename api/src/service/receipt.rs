@@ -7,11 +7,11 @@ use futures_util::TryStreamExt;
 use skep_metadata::wire::meta::v1::{Done, Query, answer, query};
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::GroupId;
+use skep_ports::ByteStream;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{Service, required};
 use crate::auth::rights::{Action, Authorized, Subject, WriteContent};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::ByteStream;
 use crate::request::context::{IdempotentRequest, RequestContext};
 use crate::service::content::PutResult;
 use crate::service::paths::place::Place;

@@ -8,8 +8,7 @@
 use serde_json::Value;
 use skep_metadata::state::saved_form::SavedForm;
 use skep_metadata::system_view::SystemView;
-
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// Checks the revision that a client has sent back, if any. `changed_at` is 0 for a missing record.
 pub(crate) fn check_revision(sent: &str, changed_at: u64) -> Result<(), Failure> {

@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use skep_admission::Limit;
 use skep_admission::fair_queue::{FairQueue, Turn};
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::account;
 use crate::request::read_ids;

@@ -5,11 +5,11 @@
 
 use bytes::Bytes;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use skep_ports::Random;
+use skep_ports::error_code::{ErrorCode, Failure};
 use zeroize::Zeroizing;
 
 use super::Service;
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::Random;
 
 /// The key of the secrets of one cluster.
 pub(crate) struct SealingKey(LessSafeKey);

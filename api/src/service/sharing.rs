@@ -39,6 +39,7 @@ use skep_metadata::wire::meta::v1::{
     workspace_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::people::Viewer;
 use super::revision::check_save;
@@ -46,7 +47,6 @@ use super::{Service, id_bytes};
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Administer, Authorized, ChangeAccount, Cluster, Subject, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::people::identity::record_id;

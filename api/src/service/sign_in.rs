@@ -18,6 +18,8 @@ pub mod sessions;
 
 use skep_admission::budget::subnet_of;
 use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord, UserRecord};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use self::device::{DEVICE_CLIENT, DeviceRequest};
 use self::factors::NewFactor;
@@ -31,10 +33,8 @@ use crate::auth::rights::{Account, Authorized, ChangeAccount};
 use crate::auth::steps::{self, SignInStep};
 use crate::auth::ticket::{Lineage, Ticket};
 use crate::auth::totp::Seed;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 
 /// The proof that the caller may change an account's credentials.
 pub(crate) type AccountProof = Authorized<ChangeAccount, Account>;

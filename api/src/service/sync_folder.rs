@@ -14,6 +14,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use skep_metadata::wire::meta::v1::{DesktopWorkspace, SyncLayout, WorkspaceRecord};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use self::layout::{Extent, Planner};
 use self::names::{Holder, TopNames};
@@ -21,7 +22,6 @@ use super::desktops::workspaces::record_use;
 use super::desktops::{closed, is_desktop};
 use super::paths::user_path::UserPath;
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::sync_request::SyncRequest;
 
 /// One user's sync folder, as of one request. The default only lists the workspaces.

@@ -18,9 +18,9 @@ use skep_metadata::wire::meta::v1::{
     Command, PutToken, TokenKind, command, identity_command, sign_in_command,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::error_code::Failure;
 use crate::limits;
 
 /// One of an account's queues. They are separate so that the thief of a token cannot hold up the

@@ -10,12 +10,12 @@ use skep_metadata::wire::meta::v1::{
     WorkspaceRoot, WorkspaceScope, command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::revision::{check_revision, check_save};
 use super::{Service, id_bytes, is_outdated};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Account, Administer, Authorized, Cluster, ReadAccount};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::lookup::workspace_named;
@@ -349,7 +349,7 @@ mod tests {
     use skep_metadata::wire::meta::v1::{Permission, WorkspaceRecord};
 
     use super::WorkspaceChange;
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     #[test]
     fn omitted_fields_stay_unchanged() {

@@ -8,6 +8,7 @@ use axum::routing::get;
 use http::request::Parts;
 use http::{HeaderValue, Method};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::refusal::NEEDS_HOME;
 use crate::app::{App, Caller};
@@ -15,7 +16,6 @@ use crate::auth::rights::{ReadTree, if_allowed};
 use crate::dav::owncloud::FileIds;
 use crate::dav::path::Mount;
 use crate::dav::search::{IdSearch, no_results};
-use crate::error_code::{ErrorCode, Failure};
 use crate::pages::web;
 use crate::request::body::read_whole;
 use crate::service::files::tree::StatRequest;

@@ -3,10 +3,10 @@
 
 use serde_json::{Value, json};
 use skep_metadata::wire::meta::v1::SharingRules;
+use skep_ports::error_code::Failure;
 
 use crate::app::App;
 use crate::dav::owncloud::CHECKSUM_TYPES;
-use crate::error_code::Failure;
 
 /// The version of Nextcloud that Skep claims. The apps warn of old ones.
 const MAJOR: u8 = 32;

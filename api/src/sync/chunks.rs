@@ -9,12 +9,12 @@ use futures_util::TryStreamExt;
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
 use skep_metadata::wire::meta::v1::{Entry, EntryKind};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::Caller;
 use crate::auth::rights::WriteContent;
 use crate::dav::propfind::members::ListedEntry;
 use crate::dav::{if_header, path, propfind, put, transfer};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::put_headers::DescribedUpload;
 use crate::limits;
 use crate::request::body::read_whole;

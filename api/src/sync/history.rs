@@ -9,11 +9,11 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::request::Parts;
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
 use crate::dav::{if_header, path};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::download::{Disposition, DownloadMode, file_response};
 use crate::exchange::range;
 use crate::limits;

@@ -10,11 +10,11 @@ use skep_admission::fair_share::pause;
 use skep_metadata::keys::OwnedKind;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use self::card::{Cards, number_of};
 use self::form::LinkForm;
 use crate::app::{App, Caller};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::limits;
 use crate::request::app_call::LinkCall;

@@ -5,10 +5,10 @@ use axum::extract::{Path, Query, State};
 use axum::routing::get;
 use http::HeaderMap;
 use serde::Deserialize;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::by_id;
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::thumbnail::thumbnail_response;
 use crate::exchange::wire::{Context, RestResult};
 use crate::request::app_call::{PREVIEWS, THUMBNAILS};

@@ -1,11 +1,11 @@
 //! Turns "not found" into a refusal with a reason, where the client shows a folder all the same.
 
 use http::request::Parts;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
 use crate::dav::path;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::dav_address::{DavAddress, DavArea};
 use crate::service::desktops::{CLOSED, closed_folders, is_desktop, workspaces};
 use crate::service::paths::user_path::UserPath;

@@ -5,13 +5,13 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_convert::{Conversion, TiffPage};
 use skep_metadata::wire::meta::v1::ContentQuery;
 use skep_placement::ids::DatasourceId;
+use skep_ports::ByteStream;
+use skep_ports::error_code::Failure;
+use skep_ports::peer_requests::ThumbnailJob;
 
 use crate::converter::renderer::{Renderer, SIGNATURE_BYTES};
 use crate::converter::tiff::DrawnPage;
 use crate::converter::{ConverterTask, Rendering, TiffDrawing};
-use crate::error_code::Failure;
-use crate::ports::ByteStream;
-use crate::ports::peer_requests::ThumbnailJob;
 use crate::service::Service;
 
 /// Returns the thumbnail, which is empty if the file is unsuitable.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{AuthorCount, Credential, CredentialKind, UndoPass, UndoQuery};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use utoipa::{IntoParams, ToSchema};
 
 use super::selection::{UndoSelection, is_administrator};
@@ -15,7 +16,6 @@ use super::{UndoRequest, limits};
 use crate::app::Caller;
 use crate::auth::authenticator::credential_of;
 use crate::auth::rights::ReadAccount;
-use crate::error_code::Failure;
 use crate::service::paths::instant;
 use crate::service::people::identity::record_id;
 use crate::service::people::outsiders::Outsiders;

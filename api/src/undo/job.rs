@@ -13,13 +13,13 @@ use skep_metadata::wire::meta::v1::{
     ReturnEntry, TreeBatch, UndoCursor, UndoObstacle, UndoPage, UndoPass, UndoQuery,
 };
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::report::{UndoCheckpoint, UndoPhase};
 use super::workspaces::UndoWorkspaces;
 use super::{UndoParameters, limits, unreadable};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, WriteTree, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits::JOB_TRIES;
 use crate::request::context::RequestContext;
 use crate::service::cluster::freeze::refuse_frozen;

@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{
     Credential, CredentialKind, JobRecord, JobState, UndoObstacle, UndoStep,
 };
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::{UndoParameters, limits, unreadable};
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::service::jobs::undo_job::{JobPosition, is_undo};
 use crate::service::jobs::{job_id, job_name};
 use crate::service::paths::instant;

@@ -8,12 +8,12 @@ use skep_metadata::wire::meta::v1::{
     Credential, CredentialKind, StatQuery, UndoPass, UndoQuery, answer, query,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{UndoRequest, limits};
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::paths::instant;
 use crate::service::paths::place::Place;

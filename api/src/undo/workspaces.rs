@@ -13,12 +13,12 @@ use skep_metadata::wire::meta::v1::{
     Query, UndoPage, UndoPath, UndoQuery, UndoScope, WorkspaceScope, answer, query,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::limits::NAMED_PATH_CHARACTERS;
 use super::selection::{UndoSelection, is_administrator};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, ReadTree, Subject, WriteTree, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::cluster::freeze::refuse_frozen;
 use crate::service::paths::instant;

@@ -8,6 +8,8 @@ use std::time::Duration;
 use skep_metadata::wire::meta::v1::webhook_command::What;
 use skep_metadata::wire::meta::v1::{Actor, WebhookProgress, WebhookRecord};
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::outside::OutsideServer;
 use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::time::{Instant, sleep};
 
@@ -16,8 +18,6 @@ use super::message::WebhookMessage;
 use super::receiver::WebhookReceiver;
 use super::{command_for, limits};
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::outside::OutsideServer;
 use crate::service::command_of;
 use crate::service::history::feed::FeedPosition;
 use crate::service::jobs::worker::cluster_context;

@@ -2,6 +2,7 @@
 
 use skep_metadata::state::name::composed;
 use skep_metadata::wire::meta::v1::{StatQuery, WebhookProgress, WebhookRecord, answer, query};
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
 use super::folder::WatchedFolder;
@@ -9,7 +10,6 @@ use super::limits;
 use super::message::{WebhookChangeKind, WebhookMessage};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::Service;
 use crate::service::history::feed::{FeedEvent, FeedPoll, FeedPosition, Follower};
 use crate::service::paths::place::Place;

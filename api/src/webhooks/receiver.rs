@@ -10,15 +10,15 @@ use reqwest::{Client, Url};
 use ring::hmac;
 use serde::Serialize;
 use skep_metadata::wire::meta::v1::WebhookRecord;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::outside::{contain, error_line};
 
 use super::feed::WebhookFault;
 use super::limits;
 use super::message::WebhookMessage;
 use crate::auth::resealing::WEBHOOK_PURPOSE;
-use crate::error_code::{ErrorCode, Failure};
 use crate::outside_http::{self, Proxy};
 use crate::outside_tls::client_config;
-use crate::ports::outside::{contain, error_line};
 use crate::request::context::hash;
 use crate::service::Service;
 use crate::service::paths::instant;

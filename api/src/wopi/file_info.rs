@@ -3,8 +3,8 @@
 use axum::response::Response;
 use serde_json::json;
 use skep_metadata::state::people::label_of;
+use skep_ports::error_code::Failure;
 
-use crate::error_code::Failure;
 use crate::exchange::wire;
 use crate::office::document::Document;
 use crate::service::paths::instant;

@@ -4,9 +4,9 @@ use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode};
 use serde_json::json;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{ITEM_VERSION, LOCK, header, set_header};
-use crate::error_code::{ErrorCode, Failure};
 use crate::office::document::{Document, LockChange};
 
 /// Collabora's code for a file that has changed in storage. It then asks the person what to do.

@@ -8,9 +8,9 @@ use axum::response::Response;
 use http::HeaderMap;
 use serde_json::json;
 use skep_metadata::wire::meta::v1::EditorSave;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{ITEM_VERSION, LOCK, file_info, header, locking, set_header};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::put_headers::DescribedUpload;
 use crate::exchange::wire;
 use crate::office::document::Document;

@@ -92,11 +92,7 @@ pub struct Measurements {
 
 impl Measurements {
     /// Asks every datasource for its counters.
-    pub async fn gather(
-        metadata: &Metadata,
-        map: &ClusterMap,
-        devices: DeviceSizes,
-    ) -> Self {
+    pub async fn gather(metadata: &Metadata, map: &ClusterMap, devices: DeviceSizes) -> Self {
         let mut asked = Vec::new();
         for id in map.datasources.keys() {
             asked.push(timeout(TOTALS_TIMEOUT, GroupCalls::new(metadata, *id).totals()));

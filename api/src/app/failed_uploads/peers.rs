@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use skep_placement::ids::{NodeId, RecordId};
+use skep_ports::peer_requests::{PeerRequest, UploadReport};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{AttemptId, AttemptRecord, AttemptTable, FailedUploads, REMEMBERED_MICROS};
 use crate::app::App;
-use crate::ports::peer_requests::{PeerRequest, UploadReport};
 
 /// The least time between two rounds of reports.
 const PAUSE: Duration = Duration::from_millis(20);

@@ -12,15 +12,15 @@ use skep_metadata::state::rights::Identity;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::LinkRecord;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 use tokio::time::Instant;
 
 use super::{Authenticator, SignInContext, SignInMethod, SignedIn};
 use crate::auth::password_checks::{PasswordAttempt, PasswordVerdict};
 use crate::auth::remembered::StoredPassword;
 use crate::auth::time_bounds;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::secret::Secret;
 use crate::service::Service;
 
 const TOKEN_PREFIX: &str = "link.";

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use skep_metadata::state::rights::Identity;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{SignInMethod, SignedIn};
-use crate::error_code::{ErrorCode, Failure};
 
 impl SignedIn {
     /// Returns a visitor who asks for one key, or with an empty key for the bucket itself.

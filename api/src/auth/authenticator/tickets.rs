@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{TokenRecord, UserRecord};
+use skep_ports::error_code::Failure;
 use tokio::time::Instant;
 
 use super::{Authenticator, IdentityBinding, SignInMethod, SignedIn, identity_of, quota_of};
-use crate::error_code::Failure;
 
 impl SignedIn {
     /// Returns the holder of a valid ticket, or a person whom a connector has confirmed. As with a

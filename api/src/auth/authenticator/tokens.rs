@@ -6,11 +6,11 @@ use skep_metadata::state::rights::Facts;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Credential, CredentialKind, TokenKind, TokenRecord};
 use skep_placement::ids::{RecordId, Stamp};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::{AccessSession, IdentityBinding, SignInMethod, SignedIn, identity_of, quota_of};
 use crate::auth::time_bounds::check_confirmed;
-use crate::error_code::{ErrorCode, Failure};
-use crate::secret::Secret;
 
 /// Authenticates a token by its hash.
 pub(crate) fn by_token_hash(
@@ -136,8 +136,8 @@ mod tests {
 
     use super::{looks_like_token, wants_extension};
     use crate::auth::token;
-    use crate::ports::Random;
-    use crate::secret::Secret;
+    use skep_ports::Random;
+    use skep_ports::secret::Secret;
 
     struct Nines;
 

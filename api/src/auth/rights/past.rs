@@ -8,9 +8,9 @@ use skep_metadata::level::Level;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Command, Layer, Reach, command, key_command, tree_command};
+use skep_ports::error_code::Failure;
 
 use super::{Action, Authorized, Subject};
-use crate::error_code::Failure;
 
 impl<A: Action, S: Subject> Authorized<A, S> {
     /// Returns `reach`, which is the caller's at this subject, with the roots for former places.

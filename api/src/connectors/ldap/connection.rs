@@ -17,6 +17,7 @@ use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, StdStr
 use reqwest::Url;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use skep_ports::outside::contain;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
@@ -31,7 +32,6 @@ use crate::connectors::error::ConnectorError;
 use crate::connectors::settings::ConnectorSettings;
 use crate::connectors::tls;
 use crate::limits::{CONNECTOR_WAIT, DIRECTORY_ANSWER_WAIT};
-use crate::ports::outside::contain;
 
 /// The extended request for StartTLS, as message 1. Source: RFC 4511, section 4.14.
 const START_TLS: &[u8] = b"\x30\x1d\x02\x01\x01\x77\x18\x80\x161.3.6.1.4.1.1466.20037";

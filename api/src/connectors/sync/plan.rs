@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use skep_metadata::state::name::folded_login;
 use skep_metadata::wire::meta::v1::UserRecord;
+use skep_ports::error_code::Failure;
+use skep_ports::outside::OutsideServer;
 
 use super::ConnectorSyncOptions;
 use crate::auth::time_bounds::DAY_MICROS;
@@ -19,9 +21,7 @@ use crate::connectors::person::{Membership, OutsidePerson, one_line};
 use crate::connectors::recreated::RolesByGroup;
 use crate::connectors::statement::Statement;
 use crate::connectors::{contained, matching};
-use crate::error_code::Failure;
 use crate::limits;
-use crate::ports::outside::OutsideServer;
 
 const NO_ID: &str = "the entry has no readable id";
 

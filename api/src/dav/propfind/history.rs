@@ -11,6 +11,7 @@ use futures_util::{StreamExt, stream};
 use http::StatusCode;
 use http::request::Parts;
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::Failure;
 
 use super::{ListingDepth, PropertySelection, PropertyWriter, multistatus, refuse_infinity};
 use crate::app::Caller;
@@ -18,7 +19,6 @@ use crate::dav::owncloud::OWNCLOUD;
 use crate::dav::path::Mount;
 use crate::dav::prefixes::{NEXTCLOUD, Prefixes};
 use crate::dav::xml::{DAV, escaped};
-use crate::error_code::Failure;
 use crate::exchange::charged_response::charged;
 use crate::exchange::http_date;
 use crate::exchange::media_type::media_type;

@@ -5,10 +5,10 @@
 use super::members::ListedEntry;
 use super::{PropertyWriter, workspaces};
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::service::desktops::closed;
 use crate::service::desktops::workspaces::open_top;
 use crate::service::paths::user_path::UserPath;
+use skep_ports::error_code::Failure;
 
 /// The members of the top that are not in the home.
 pub(super) struct OtherWorkspaces {

@@ -14,13 +14,13 @@ use bytes::Bytes;
 use futures_util::stream;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{Entry, EntryKind};
+use skep_ports::BodyError;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::dav::link_marks::LinkMarks;
 use crate::dav::owncloud::WorkspaceAccess;
 use crate::dav::path::Mount;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::log;
-use crate::ports::BodyError;
 use crate::service::content::quota::Usage;
 use crate::service::files::bookmarks::Bookmarks;
 use crate::service::files::listing::FolderReader;

@@ -4,10 +4,10 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::request::Parts;
 use skep_metadata::state::rights::bits;
+use skep_ports::error_code::Failure;
 
 use super::{ListedEntry, PropertyWriter, open_folder};
 use crate::app::visit::Visit;
-use crate::error_code::Failure;
 use crate::service::files::tree::StatRequest;
 use crate::service::paths::user_path::UserPath;
 

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use skep_placement::chunk::FileHasher;
+use skep_ports::error_code::Failure;
 
 use super::PropertyWriter;
 use super::members::ListedEntry;
 use crate::app::Caller;
 use crate::dav::owncloud::WorkspaceAccess;
-use crate::error_code::Failure;
 use crate::exchange::digest::hex;
 use crate::service::desktops::workspaces::{open_top, show};
 use crate::service::paths::user_path::UserPath;

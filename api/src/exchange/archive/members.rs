@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{Archive, DownloadProof};
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::content::unrestored;
 use crate::service::files::tree::{StatRequest, entry_id, is_folder};
 use crate::service::files::tree_walk::TreeWalk;

@@ -7,12 +7,12 @@ use http::header::{
 };
 use http::request::Parts;
 use skep_convert::limits::ENCODING_SAMPLE_BYTES;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::reading;
 use crate::app::refusals::Refused;
 use crate::app::visit::Visit;
 use crate::auth::rights::{ContentAction, PreviewContent, ReadContent, ViewContent, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::archive::Archive;
 use crate::exchange::download::{Disposition, DownloadMode, file_response};
 use crate::exchange::thumbnail::PAGE_COUNT;

@@ -1,9 +1,9 @@
 //! Lists a link's folders in the order of the web page, and finds the files next to an open one.
 
 use skep_metadata::wire::meta::v1::Entry;
+use skep_ports::error_code::Failure;
 
 use crate::app::visit::Visit;
-use crate::error_code::Failure;
 use crate::limits::{LINK_PAGE_ENTRIES, SORTED_ENTRIES};
 use crate::service::files::listing::{FolderReader, ListRequest};
 use crate::service::files::tree::is_folder;

@@ -9,6 +9,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::BrowseQuery;
 use super::content::viewable_type;
@@ -18,7 +19,6 @@ use super::reading::{may_read, shows_thumbnail};
 use super::scripted::{self, SCRIPT};
 use crate::app::refusals::Refused;
 use crate::app::visit::{Visit, password_needed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{LINK_PAGE_ENTRIES, SENDER_CHARACTERS};
 use crate::pages::formats::{bytes, date};
 use crate::pages::language::{self, text, text_around, text_with};

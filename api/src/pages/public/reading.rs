@@ -13,12 +13,12 @@ use http::Uri;
 use http::request::Parts;
 use serde::Deserialize;
 use skep_metadata::state::rights::bits;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::content::{self, viewable_type};
 use crate::app::visit::{OpenLink, Visit};
 use crate::auth::gate;
 use crate::auth::rights::ViewContent;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestFailure, answer};
 use crate::pages::language;

@@ -6,9 +6,9 @@
 use super::content;
 use crate::app::visit::Visit;
 use crate::auth::rights::ViewContent;
-use crate::error_code::Failure;
 use crate::service::paths::user_path::UserPath;
 use crate::service::sharing::link_ended;
+use skep_ports::error_code::Failure;
 
 /// The part of a link that a visitor sees.
 #[derive(Clone, Copy)]

@@ -9,6 +9,8 @@ use http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
 use skep_metadata::wire::meta::v1::TokenKind;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::SignInForm;
 use super::pages::Door;
@@ -17,14 +19,12 @@ use crate::app::refusals::Refused;
 use crate::auth::credentials::Credentials;
 use crate::auth::oauth::{self, Authorization};
 use crate::auth::same_site;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::site::Site;
 use crate::exchange::wire::{Context, RestResult, answer, log};
 use crate::limits;
 use crate::pages::web::{form, form_from_anywhere};
 use crate::request::body::read_whole;
-use crate::secret::Secret;
 use crate::service::sign_in::id_token::user_claims;
 
 pub(super) fn routes() -> RouteTable {

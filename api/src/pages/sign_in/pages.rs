@@ -8,17 +8,17 @@ use http::header::{
 };
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use crate::app::refusals::Refused;
 use crate::auth::steps::SignInStep;
 use crate::auth::totp::Seed;
 use crate::connectors::{Connector, OUTAGE};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::limits;
 use crate::pages::language::{self, text, text_with};
 use crate::pages::organisation;
-use crate::secret::Secret;
 
 /// Browsers apply `form-action` to the redirect after a form, so the policy must also allow the
 /// addresses of the OAuth clients.

@@ -7,12 +7,12 @@ use axum::extract::{Path, Query, Request, State};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use http::header::SET_COOKIE;
 use http::{HeaderMap, HeaderName};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::pages::Door;
 use super::{SignInAttempt, SignInForm, local_path};
 use crate::app::App;
 use crate::connectors::code_flow::{CodeFlow, ProviderAnswer};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::{FlowCookie, Site};
 use crate::exchange::wire::Context;
 use crate::limits;

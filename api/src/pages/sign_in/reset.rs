@@ -4,17 +4,17 @@
 
 use axum::extract::{Path, Request, State};
 use axum::response::Response;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::SignInForm;
 use super::pages::Door;
 use crate::app::App;
 use crate::auth::ticket::MAILED_KINDS;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::exchange::wire::Context;
 use crate::pages::language::text;
 use crate::pages::web::form;
-use crate::secret::Secret;
 
 pub(super) async fn show_request(site: Site) -> Response {
     Door::at(&site).forgot(None)

@@ -3,11 +3,11 @@
 use maud::{DOCTYPE, Markup, Render, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use skep_metadata::wire::meta::v1::Entry;
+use skep_ports::ClusterStatus;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::PAGE;
-use crate::error_code::{ErrorCode, Failure};
 use crate::pages::formats::{bytes, date};
-use crate::ports::ClusterStatus;
 use crate::service::files::tree::{entry_id, is_folder};
 use crate::service::paths::user_path::UserPath;
 use crate::service::workspaces::SeenWorkspace;
@@ -312,7 +312,7 @@ mod tests {
     use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
     use super::{Folder, Frame, browse_href, failure, folder};
-    use crate::error_code::Failure;
+    use skep_ports::error_code::Failure;
 
     #[test]
     fn user_input_is_escaped() {

@@ -8,9 +8,9 @@ use skep_metadata::state::people::{parse_role, role_text};
 use skep_metadata::state::rights::DENIALS;
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::digest::hex;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};

@@ -3,17 +3,17 @@
 use axum::extract::State;
 use http::{HeaderMap, Uri};
 use serde::Serialize;
+use skep_ports::drain_estimate::DrainEstimate;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::tolerance::Tolerance;
+use skep_ports::{
+    ActionMode, ClusterAction, ClusterStatus, NodeReplacement, Readiness, WarningCause,
+};
 use utoipa::ToSchema;
 
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
-use crate::ports::drain_estimate::DrainEstimate;
-use crate::ports::tolerance::Tolerance;
-use crate::ports::{
-    ActionMode, ClusterAction, ClusterStatus, NodeReplacement, Readiness, WarningCause,
-};
 use crate::rest::compressed::compressed_answer;
 use crate::service::cluster;
 

@@ -10,10 +10,10 @@ use http::HeaderMap;
 use serde::{Deserialize, Serialize};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::DatasourceRecord;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::service::cluster::datasources::DatasourceChange;
@@ -261,10 +261,10 @@ fn message(view: &SystemView, record: &DatasourceRecord) -> Result<DatasourceMes
 #[cfg(test)]
 mod tests {
     use super::{ChangeRequest, parse_change};
-    use crate::error_code::ErrorCode;
     use crate::service::cluster::datasources::DatasourceChange;
+    use skep_ports::error_code::ErrorCode;
 
-    fn read(json: &str) -> Result<DatasourceChange, crate::error_code::Failure> {
+    fn read(json: &str) -> Result<DatasourceChange, skep_ports::error_code::Failure> {
         parse_change(&serde_json::from_str::<ChangeRequest>(json).expect("read"))
     }
 

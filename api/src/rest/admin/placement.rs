@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use axum::extract::Path;
 use serde::Serialize;
 use skep_placement::ids::{PgId, PoolId};
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::cluster::placement_group::PlacementContents;

@@ -3,12 +3,12 @@
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{DatasourceRecord, DeletedQuery};
 use skep_placement::ids::EntryId;
+use skep_ports::ActionMode;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
-use crate::ports::ActionMode;
 use crate::service::id_bytes;
 use crate::service::lookup::datasource_named;
 

@@ -2,11 +2,11 @@
 
 use axum::extract::State;
 use http::HeaderMap;
+use skep_ports::ClusterStatus;
 
 use crate::app::App;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestResult, answer};
-use crate::ports::ClusterStatus;
 
 /// Returns the state of nodes, devices, groups, placement, queues and jobs. For administrators
 /// only.

@@ -6,10 +6,10 @@ use axum::extract::{Path, State};
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{DeletedStrategy, KeepPeriod, VersioningPolicyRecord};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, number};
 use crate::rest::messages::DoneResponse;

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::Precondition;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::entry::entry_nodes;
 use crate::app::Proofs;
 use crate::auth::rights::{WriteContent, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};

@@ -19,11 +19,11 @@ use http::{HeaderMap, HeaderValue};
 use serde::Deserialize;
 use skep_admission::budget::BudgetPermit;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio_util::sync::CancellationToken;
 
 use crate::app::App;
 use crate::auth::rights::ReadTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestResult, answer, log, log_in_stream, seconds};
 use crate::limits;

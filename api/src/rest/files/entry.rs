@@ -7,8 +7,8 @@ use serde_json::Value;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{Entry, VersionRecord, WorkspaceRecord};
 use skep_placement::ids::{EntryId, RecordId, VersionId};
+use skep_ports::error_code::Failure;
 
-use crate::error_code::Failure;
 use crate::exchange::digest::hex;
 use crate::exchange::media_type::guessed;
 use crate::exchange::wire::seconds;
@@ -153,7 +153,7 @@ impl NodeFolder {
     /// Converts a member of the folder to a node.
     ///
     /// # Errors
-    /// [`ErrorCode::NameInvalid`](crate::error_code::ErrorCode::NameInvalid) for an invalid name.
+    /// [`ErrorCode::NameInvalid`](skep_ports::error_code::ErrorCode::NameInvalid) for an invalid name.
     pub(crate) fn member(&self, entry: &Entry) -> Result<TreeNode, Failure> {
         Ok(self.descendant(entry, &name_of(&entry.name)?))
     }

@@ -14,9 +14,9 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use skep_metadata::wire::meta::v1::{Entry, EntryKind};
+use skep_ports::error_code::Failure;
 
 use crate::auth::rights::ReadTree;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, log_in_stream, seconds};
 use crate::rest::files::tree::is_writable;

@@ -4,11 +4,11 @@ use axum::extract::{Path, Query, State};
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::LockKind;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteTree, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestResult, answer, seconds};
 use crate::request::conditions::shown;

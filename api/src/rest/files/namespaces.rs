@@ -4,10 +4,10 @@
 use axum::extract::{Path, State};
 use http::HeaderMap;
 use skep_metadata::wire::meta::v1::{NamespaceRecord, ResourcePolicy};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::{App, Caller};
 use crate::auth::rights::{ReadNamespace, WriteNamespace};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer};
 use crate::limits;

@@ -12,11 +12,11 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::WalkEntry;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
-use crate::error_code::Failure;
 use crate::exchange::charged_response::charged;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};

@@ -6,12 +6,12 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 use skep_metadata::state::namespace::TAGS;
 use skep_metadata::wire::meta::v1::EntryKind;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::entry::entry_node;
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};

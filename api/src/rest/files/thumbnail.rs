@@ -4,9 +4,9 @@ use std::num::NonZeroU32;
 
 use axum::extract::{Path, RawQuery, State};
 use http::HeaderMap;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::thumbnail::thumbnail_response;

@@ -7,15 +7,15 @@ use http::HeaderMap;
 use serde::Deserialize;
 use skep_metadata::wire::meta::v1::Precondition;
 use skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
+use skep_ports::ByteStream;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::entry::{entry_node, entry_nodes, root_node};
 use crate::app::{App, Caller};
 use crate::auth::rights::{Authorized, ReadTree, WriteContent, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, answer_written};
 use crate::limits;
-use crate::ports::ByteStream;
 use crate::request::context::RequestContext;
 use crate::request::quirks::Quirk;
 use crate::rest::messages::{

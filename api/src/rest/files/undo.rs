@@ -2,8 +2,8 @@
 
 use axum::extract::{Path, Query};
 use http::Uri;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::jobs::parse_job_name;

@@ -10,11 +10,11 @@ use base64::engine::general_purpose::STANDARD;
 use http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::Entry;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use crate::app::{App, Caller};
 use crate::auth::rights::ReadTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::body_screen::BodyScreen;
 use crate::exchange::put_headers::DescribedUpload;
 use crate::exchange::rest_error::RestError;

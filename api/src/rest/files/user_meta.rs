@@ -12,12 +12,12 @@ use skep_metadata::query::path_bytes;
 use skep_metadata::state::namespace::BOOKMARK;
 use skep_metadata::wire::meta::v1::{Entry, EntryMeta};
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::entry::entry_node;
 use super::tree::is_writable;
 use crate::app::Caller;
 use crate::auth::rights::{ReadNamespace, ReadTree, WriteNamespace, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};

@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::VersionRecord;
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::entry::entry_node;
 use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteContent};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
 use crate::exchange::digest::hex;
 use crate::exchange::rest_error::RestError;

@@ -4,11 +4,11 @@
 use axum::extract::Path;
 use serde::Serialize;
 use skep_metadata::wire::meta::v1::{JobEvent, JobEventKind, JobRecord};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::job_message;
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::rest::messages::{JobMessage, StartJobResponse};

@@ -2,10 +2,10 @@
 
 use axum::extract::Path;
 use serde::{Deserialize, Serialize};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::StartJobResponse;

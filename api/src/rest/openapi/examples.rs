@@ -1,8 +1,8 @@
 //! The examples in the document. A test sends each request as a new user who has only [`FILE`].
 
 use serde_json::{Value, json};
+use skep_ports::error_code::Failure;
 
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 
 const FOLDER: &str = "personal-files/notes";

@@ -2,10 +2,10 @@
 
 use axum::extract::Path;
 use serde::Serialize;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::paths::by_id::place_of_lineage;

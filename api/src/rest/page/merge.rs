@@ -1,9 +1,9 @@
 //! `/a/skep/merge`: the calls for a move or a copy onto a name that is taken.
 
 use serde::{Deserialize, Serialize};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::files::merge::{self, MergeEnd, MergePair};
 use crate::service::jobs::job_name;

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{Organisation, OrganisationLink};
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 

@@ -8,17 +8,17 @@ use std::collections::BTreeSet;
 use axum::body::Body;
 use axum::extract::State;
 use futures_util::{StreamExt, stream};
+use skep_ports::ByteStream;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::signed::{redeem_for_selection, too_many};
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::archive::{Archive, members};
 use crate::exchange::download::DownloadMode;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestResult};
 use crate::limits;
-use crate::ports::ByteStream;
 use crate::request::body::{BodyBuffer, Leftover, streamed};
 use crate::request::context::RequestContext;
 

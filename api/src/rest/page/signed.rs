@@ -9,12 +9,12 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::Method;
 use serde::{Deserialize, Serialize};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use crate::app::{App, Caller};
 use crate::auth::credentials::Credentials;
 use crate::auth::rights::ReadContent;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
 use crate::exchange::download::{Disposition, DownloadMode, file_response};
 use crate::exchange::range::{parse_range, prefetch_range};

@@ -3,11 +3,11 @@
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use skep_convert::text::{BOM, TextEncoding, TextExtent};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
 use crate::exchange::conditions::version_id;
 use crate::exchange::rest_error::RestError;

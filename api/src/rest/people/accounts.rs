@@ -6,16 +6,16 @@ use axum::extract::Path;
 use serde::{Deserialize, Serialize};
 use skep_metadata::state::name::folded_login;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
+use skep_ports::secret::Secret;
 use utoipa::ToSchema;
 
 use super::messages::UserMessage;
 use super::{policies_of, role_id};
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
 use crate::rest::messages::PolicyMessage;
-use crate::secret::Secret;
 use crate::service::people::groups::{self, GroupForm};
 use crate::service::people::identity::by_login;
 use crate::service::people::users::{self, UserForm};

@@ -10,12 +10,12 @@ use skep_metadata::state::people::{RoleHolder, is_internal};
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::{WorkspaceRecord, WorkspaceScope};
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::messages::{RoleMessage, UserMessage};
 use super::role_id;
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;

@@ -6,11 +6,11 @@ use serde::Serialize;
 use skep_metadata::state::people::{RoleHolder, group_of, parent_of, profile_name, role_text};
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
 use skep_metadata::wire::meta::v1::{UserGroupRecord, UserRecord};
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::duty_name::DutyName;
 use super::policies_json;
-use crate::error_code::Failure;
 use crate::exchange::wire::seconds;
 use crate::rest::messages::PolicyMessage;
 use crate::service::people::identity::record_id;

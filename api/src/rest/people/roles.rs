@@ -5,12 +5,12 @@ use serde::Deserialize;
 use skep_metadata::state::people::profile_named;
 use skep_metadata::wire::meta::v1::UserProfile;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::duty_name::DutyName;
 use super::messages::RoleMessage;
 use super::{policies_of, role_id};
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::PolicyMessage;

@@ -10,11 +10,11 @@ use skep_metadata::state::people::{ROOT_GROUP, RoleHolder, parse_role, role_text
 use skep_metadata::state::resource_policy::{ObjectAction, Subjects, Visibility};
 use skep_metadata::wire::meta::v1::UserRecord;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::messages::{RoleMessage, UserMessage};
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;

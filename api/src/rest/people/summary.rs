@@ -6,9 +6,9 @@ use serde::Serialize;
 use skep_metadata::state::people::{self, RoleHolder};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::UserRecord;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::people::identity::by_login;

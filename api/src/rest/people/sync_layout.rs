@@ -2,9 +2,9 @@
 
 use axum::extract::Path;
 use serde::{Deserialize, Serialize};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::sync_folder::layout::{SyncTop, switch, top_of};

@@ -7,13 +7,13 @@ use axum::response::IntoResponse;
 use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{AuditReads, AuditSearch, AuditSettings};
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::log_message::LogMessage;
 use super::{administrator, auditor, bad};
 use crate::app::Caller;
 use crate::auth::duties::oversee;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;

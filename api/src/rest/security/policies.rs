@@ -14,13 +14,13 @@ use skep_metadata::wire::meta::v1::{
     AuditSearch, PolicyCondition, PolicyGroupRecord, PolicyRule, ResourceGroup,
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::log_message::LogMessage;
 use super::{administrator, auditor, bad};
 use crate::app::Caller;
 use crate::auth::duties::oversee;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number, seconds};
 use crate::rest::messages::DoneResponse;

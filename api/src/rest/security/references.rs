@@ -6,9 +6,9 @@ use skep_metadata::state::namespace::OWN_PREFIX;
 use skep_metadata::state::people::parse_role;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{PolicyGroupRecord, ResourceGroup};
+use skep_ports::error_code::Failure;
 
 use super::bad;
-use crate::error_code::Failure;
 
 /// Checks the subjects and the namespaces of a group. Those that the stored group already names may
 /// stay, so that a deletion never blocks another change.

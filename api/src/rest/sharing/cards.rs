@@ -12,6 +12,7 @@ use skep_metadata::state::people::{
 use skep_metadata::state::resource_policy::ObjectAction;
 use skep_metadata::state::rights::bits;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::cells::ACTIONS;
 use super::links::PERMISSIONS;
@@ -20,7 +21,6 @@ use super::messages::{
 };
 use super::resuming::resumable_items;
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::exchange::wire::seconds;
 use crate::limits;
 use crate::rest::files::entry::entry_node;

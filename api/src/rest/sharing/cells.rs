@@ -6,6 +6,7 @@ use skep_metadata::state::resource_policy::ObjectAction;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::WorkspaceScope::Room;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::messages::{
     CellMembersRequest, CellMessage, CellPreviewMessage, PutCellRequest, RefusedMemberMessage,
@@ -15,7 +16,6 @@ use super::{
     bad, card_response, check_fixed_fields, done, reread, selection_of, sent_revision,
     share_to_change, stamp_of,
 };
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;

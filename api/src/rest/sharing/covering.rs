@@ -5,10 +5,10 @@
 use std::collections::BTreeSet;
 
 use skep_placement::ids::{EntryId, RecordId};
+use skep_ports::error_code::Failure;
 
 use super::messages::ListSharesRequest;
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::service::paths::by_id::place_of_text;
 use crate::service::people::identity::record_id;
 

@@ -8,12 +8,12 @@ use axum::extract::{Path, Query};
 use http::Uri;
 use serde::Deserialize;
 use skep_metadata::keys::OwnedKind;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use self::report::HandOverResponse;
 use super::bad;
 use super::messages::HandOverRequest;
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult};
 use crate::request::field_names::check_parameters;

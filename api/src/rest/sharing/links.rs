@@ -7,6 +7,8 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use serde_json::json;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::WorkspaceScope::Link;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::messages::{LinkMessage, PutLinkRequest};
 use super::{
@@ -14,7 +16,6 @@ use super::{
     share_to_change, stamp_of,
 };
 use crate::app::visit::{Arrival, Visit};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::site::url_of;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number, seconds};
@@ -22,7 +23,6 @@ use crate::limits;
 use crate::qr;
 use crate::request::context::Transport;
 use crate::rest::messages::{DoneResponse, SessionRequest};
-use crate::secret::Secret;
 use crate::service::objects::public;
 use crate::service::revision::check_fixed;
 use crate::service::sharing::Share;

@@ -3,10 +3,10 @@
 use serde::Serialize;
 use skep_metadata::wire::meta::v1::KeyPattern;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::service::objects::public;
 use crate::service::people::identity::record_id;
 

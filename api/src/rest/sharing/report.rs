@@ -5,12 +5,12 @@ use axum::response::IntoResponse;
 use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde::{Deserialize, Serialize};
 use skep_metadata::state::rights::bits;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::{bad, scope_named};
 use crate::app::Caller;
 use crate::auth::duties::oversee;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::limits;

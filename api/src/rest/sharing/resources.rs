@@ -11,6 +11,7 @@ use skep_metadata::state::resource_policy::Subjects;
 use skep_metadata::system_view::{WorkspaceClass, WorkspacePage};
 use skep_metadata::wire::meta::v1::WorkspaceScope;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::messages::{
     ListSharesRequest, SharePoliciesRequest, SharePoliciesResponse, SharedResource, SharesResponse,
@@ -19,7 +20,6 @@ use super::{
     bad, cards, check_if_match, covering, public_buckets, reread, scope_named, sent_revision,
 };
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;

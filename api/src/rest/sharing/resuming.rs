@@ -3,11 +3,11 @@
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::{bad, check_if_match, done};
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult};
 use crate::limits;

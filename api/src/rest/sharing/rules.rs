@@ -2,11 +2,11 @@
 
 use serde_json::{Map, Value};
 use skep_metadata::wire::meta::v1::{PutSharingRules, SharingRules};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::messages::SharingRulesMessage;
 use crate::app::Caller;
 use crate::auth::rights::ReadAccount;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 

@@ -6,6 +6,8 @@ use http::Uri;
 use serde::{Deserialize, Serialize};
 use skep_metadata::state::people::{profile_name, profile_named};
 use skep_metadata::wire::meta::v1::SignInRules;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 use utoipa::ToSchema;
 
 use super::{AccountQuery, account, done, uuid_of};
@@ -15,12 +17,10 @@ use crate::auth::rights::ChangeAccount;
 use crate::auth::totp::Seed;
 use crate::auth::{steps, token};
 use crate::connectors::Connector;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::limits;
 use crate::rest::messages::DoneResponse;
-use crate::secret::Secret;
 use crate::service::people::identity::record_id;
 use crate::service::sign_in::factors::NewFactor;
 

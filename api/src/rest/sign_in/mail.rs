@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{MailOauth, MailSecurity, MailSettings};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 use utoipa::ToSchema;
 
 use super::done;
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::DoneResponse;
-use crate::secret::Secret;
 use crate::service::mail::MailSecrets;
 use crate::service::mail::share_mail::{Recipient, ShareMail};
 

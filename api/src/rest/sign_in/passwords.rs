@@ -2,6 +2,7 @@
 
 use axum::extract::Path;
 use serde::Deserialize;
+use skep_ports::secret::Secret;
 use utoipa::ToSchema;
 
 use super::done;
@@ -10,7 +11,6 @@ use crate::auth::ticket::MAILED_KINDS;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult};
 use crate::rest::messages::DoneResponse;
-use crate::secret::Secret;
 use crate::service::sign_in::mailed;
 
 /// Mails a link for choosing a new password. Needs no authentication, and answers alike for all

@@ -3,10 +3,10 @@
 //! Invariant: filters see only what the caller is shown, so they cannot probe for other workspaces.
 
 use serde::{Deserialize, Serialize};
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::{WorkspaceMessage, WorkspacesResponse};
-use crate::error_code::Failure;
 use crate::exchange::wire::number;
 use crate::limits;
 use crate::rest::people::search::is_like;

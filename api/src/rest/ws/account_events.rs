@@ -11,6 +11,7 @@ use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::InboxQuery;
 use skep_metadata::wire::meta::v1::people_query::What;
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 use tokio::sync::mpsc::Sender;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -19,7 +20,6 @@ use super::is_transient;
 use super::subscription::SubscriptionEvent;
 use super::unsent::UnsentMessage;
 use crate::app::{App, Caller};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::account::run_blocking;
 use crate::rest::jobs::job_message;

@@ -14,13 +14,13 @@ use skep_metadata::keys::{Room, SignalKey};
 use skep_metadata::state::people::label_of;
 use skep_metadata::wire::meta::v1::{MessageRecord, MessagesQuery};
 use skep_placement::ids::{EntryId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::{Instant, sleep_until};
 
 use super::is_transient;
 use crate::app::Caller;
 use crate::app::presence::Attendance;
 use crate::auth::rights::ReadAccount;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::{log, number, seconds};
 use crate::limits;
 use crate::service::activity::chat::{NewMessage, OpenRoom};

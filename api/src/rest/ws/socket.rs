@@ -16,6 +16,7 @@ use skep_admission::budget::BudgetPermit;
 use skep_admission::fair_share;
 use skep_admission::slots::Slot;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
 
 use super::chat::ChatSession;
@@ -25,7 +26,6 @@ use super::unsent::UnsentMessage;
 use super::{CloseReason, SocketKind, is_transient};
 use crate::app::App;
 use crate::auth::credentials::Credentials;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::log;
 use crate::limits;
 use crate::request::context::RequestContext;

@@ -6,9 +6,9 @@
 use serde::Serialize;
 use skep_admission::budget::BudgetPermit;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::App;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::account;
 
 /// A message as JSON, which is charged until it is dropped.

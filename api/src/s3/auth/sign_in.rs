@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use http::request::Parts;
 use s3s::S3ErrorCode as Code;
+use skep_ports::secret::Secret;
 
 use super::signature_v2;
 use super::signature_v4::{self, SignatureV4};
@@ -21,7 +22,6 @@ use crate::s3::Address;
 use crate::s3::call::{Parameters, header, set_header};
 use crate::s3::chunked::ChunkSigner;
 use crate::s3::failure::{S3Failure, S3Result, refuse};
-use crate::secret::Secret;
 use crate::service::sign_in::key_setup::CELLS_KEY;
 
 const CELLS_SECRET: &str = "gatewaysecret";

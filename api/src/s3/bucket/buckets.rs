@@ -7,9 +7,9 @@ use s3s::S3ErrorCode as Code;
 use s3s::dto::{Bucket, ListBucketsOutput};
 use s3s::path::check_bucket_name;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
+use skep_ports::error_code::ErrorCode;
 
 use super::bucket_tags;
-use crate::error_code::ErrorCode;
 use crate::s3::address::JOINT_BUCKETS;
 use crate::s3::body::RequestBody;
 use crate::s3::call::Call;

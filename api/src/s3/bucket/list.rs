@@ -13,9 +13,9 @@ use s3s::dto::{
     ListObjectsV2Output, Object, ObjectStorageClass, Owner,
 };
 use skep_metadata::wire::meta::v1::{KeyPage, KeysQuery, ListedKey};
+use skep_ports::error_code::ErrorCode;
 
 use crate::auth::rights::ReadTree;
-use crate::error_code::ErrorCode;
 use crate::limits;
 use crate::request::quirks::Quirk;
 use crate::s3::address::DATA_BUCKET;

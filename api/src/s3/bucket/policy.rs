@@ -10,8 +10,8 @@ use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use s3s::S3ErrorCode as Code;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
+use skep_ports::error_code::ErrorCode;
 
-use crate::error_code::ErrorCode;
 use crate::exchange::route_names::is_route_name;
 use crate::s3::body::RequestBody;
 use crate::s3::call::Call;

@@ -8,12 +8,12 @@ use s3s::dto::{self, Delete, DeleteObjectsOutput, DeletedObject, ETag, ObjectIde
 use skep_metadata::state::object_id;
 use skep_metadata::wire::meta::v1::{ObjectVersion, RemoveKey};
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::ErrorCode;
 use time::OffsetDateTime;
 
 use super::conditions::ExpectedObject;
 use crate::app::Caller;
 use crate::auth::rights::WriteContent;
-use crate::error_code::ErrorCode;
 use crate::limits;
 use crate::s3::body::RequestBody;
 use crate::s3::call::{Call, set_header};

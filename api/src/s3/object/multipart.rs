@@ -8,10 +8,10 @@ use http::{HeaderMap, StatusCode};
 use s3s::S3ErrorCode as Code;
 use s3s::dto::{CopyPartResult, CreateMultipartUploadOutput, ETag};
 use skep_metadata::state::limits::MULTIPART_PARTS_MAX;
+use skep_ports::error_code::ErrorCode;
 
 use super::{copy, properties, put};
 use crate::auth::rights::WriteContent;
-use crate::error_code::ErrorCode;
 use crate::s3::body::{Payload, RequestBody};
 use crate::s3::bucket::lifecycle;
 use crate::s3::call::{Call, set_header};

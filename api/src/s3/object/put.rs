@@ -8,11 +8,11 @@ use http::HeaderMap;
 use http::header::ETAG;
 use s3s::S3ErrorCode as Code;
 use skep_metadata::wire::meta::v1::{Entry, VersionProperties};
+use skep_ports::error_code::Failure;
 
 use super::conditions::ExpectedObject;
 use super::properties;
 use crate::auth::rights::{Authorized, WriteContent};
-use crate::error_code::Failure;
 use crate::s3::body::{Payload, RequestBody, check_md5};
 use crate::s3::bucket::lifecycle;
 use crate::s3::call::{Call, set_header};

@@ -2,9 +2,9 @@
 
 use axum::response::IntoResponse;
 use http::header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, ETAG};
+use skep_ports::error_code::Failure;
 
 use crate::auth::rights::PreviewContent;
-use crate::error_code::Failure;
 use crate::s3::call::Call;
 use crate::s3::failure::{S3Failure, S3Result};
 use crate::service::content::OpenRequest;

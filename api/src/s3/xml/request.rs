@@ -11,10 +11,10 @@ use s3s::S3ErrorCode as Code;
 use s3s::dto::{CompletedPart, Delete, ETag, ObjectIdentifier, Timestamp, TimestampFormat};
 use skep_admission::fair_share::run_blocking;
 use skep_metadata::state::limits::MULTIPART_PARTS_MAX;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::screen::{Items, screen};
 use super::{malformed, stand_in};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits::S3_PAGE_KEYS;
 use crate::s3::failure::{S3Result, refuse};
 

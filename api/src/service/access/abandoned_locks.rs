@@ -6,9 +6,9 @@ use skep_metadata::state::rights::{self, Holder, Question, bits};
 use skep_metadata::wire::meta::v1::{
     HeldLock, LockKind, LocksQuery, RemoveLock, answer, query, tree_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::files::tree::absent_or_fault;

@@ -11,12 +11,12 @@ use skep_metadata::wire::meta::v1::{
     GrantId, GrantRecord, PutGrants, WorkspaceRecord, WorkspaceScope, identity_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::acl_rows::{AclAction, AclFilter, AclNode, AclRow, AclRows, DATASOURCE_ROOT};
 use super::grant_edit::GrantEdit;
 use super::open_alone;
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::lookup::datasource_named;

@@ -8,8 +8,8 @@ use skep_metadata::state::rights::{DENIALS, ROOT_GROUP, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{GrantRecord, WorkspaceRecord};
 use skep_placement::ids::{EntryId, RecordId};
+use skep_ports::error_code::Failure;
 
-use crate::error_code::Failure;
 use crate::service::people::identity::record_id;
 
 /// The prefix with which clients refer to the root of a datasource.

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{ClosedName, answer, query};
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::paths::by_id::{place_of_uuid, readable_roots};
 use crate::service::paths::place::Place;

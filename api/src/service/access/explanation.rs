@@ -10,12 +10,12 @@ use skep_metadata::state::rights::{
 };
 use skep_metadata::wire::meta::v1::{PolicyGroupRecord, UserProfile, UserRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::duties::oversee;
 use crate::auth::rights::{Authorized, ReadTree, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::StatRequest;
 use crate::service::paths::instant;
 use crate::service::paths::place::Place;

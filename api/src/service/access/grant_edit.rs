@@ -11,9 +11,9 @@ use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{
     EntryRights, GrantRecord, Permission, RootRule, WorkspaceRoot,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::acl_rows::{AclAction, AclNode, AclRow};
-use crate::error_code::{ErrorCode, Failure};
 
 /// A grant that is being changed.
 #[derive(Clone)]

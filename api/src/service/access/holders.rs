@@ -5,10 +5,10 @@
 use skep_metadata::state::people::RoleHolder;
 use skep_metadata::state::rights::{self, Holder};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::explanation::Inquiry;
 use crate::app::Caller;
-use crate::error_code::Failure;
 
 /// A user, role or link that has the right.
 #[derive(Debug)]

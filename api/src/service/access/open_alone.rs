@@ -16,12 +16,12 @@ use skep_metadata::wire::meta::v1::{
     tree_command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::acl::editable_workspaces;
 use super::acl_rows::{AclNode, AclRow, AclRows};
 use super::grant_edit::GrantEdit;
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::files::tree::entry_id;
 use crate::service::{Service, id_bytes, required};

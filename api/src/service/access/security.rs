@@ -8,9 +8,9 @@ use skep_metadata::wire::meta::v1::{
     identity_command,
 };
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::Failure;
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 

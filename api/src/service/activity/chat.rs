@@ -17,10 +17,10 @@ use skep_metadata::wire::meta::v1::{
     WorkspaceScope, people_query,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, if_allowed};
-use crate::error_code::Failure;
 use crate::service::id_bytes;
 use crate::service::paths::by_id::entry_finder::{EntryFinder, ReadableEntry};
 use crate::service::paths::place::Place;

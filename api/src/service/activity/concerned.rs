@@ -6,10 +6,10 @@ use skep_metadata::keys::OwnedKind;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{WorkspaceRecord, WorkspaceScope};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
-use crate::error_code::Failure;
 
 /// Returns the groups of the entries that the caller may read, and of the shares that the caller
 /// can open or owns. A notice is shown only if it is about one of those, or about a mass change.

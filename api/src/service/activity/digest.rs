@@ -7,10 +7,10 @@ use skep_metadata::wire::meta::v1::{
     InboxQuery, MarkMailed, PeopleAnswer, people_command, people_query,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 
 use super::shown;
 use crate::app::App;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::cluster::led_groups::led_datasources;
 use crate::service::id_bytes;

@@ -14,12 +14,12 @@ use skep_placement::ids::{DatasourceId, EntryId};
 use skep_raft::workers::WorkerName;
 use tokio::time::sleep;
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::account::run_blocking;
 use crate::service::Service;
 use crate::service::cluster::led_groups::led_datasources;
 use crate::service::objects::buckets::is_bucket;
+use skep_ports::error_code::Failure;
 use tally::LossTally;
 
 /// Runs until the future is dropped.

@@ -14,8 +14,8 @@ use skep_metadata::wire::meta::v1::{
     NoticeKind, NoticeRecord, PutNotices, UserRecord, WorkspaceRecord,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::jobs::worker::cluster_context;
 use crate::service::mail::{Mail, language_for, may_mail};

@@ -12,10 +12,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::wire::meta::v1::{FileRead, FileReads, people_command, people_query};
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::Failure;
 use skep_raft::workers::WorkerName;
 use tokio::time::{Instant, sleep};
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::people::identity::record_id;
 use crate::service::{Service, id_bytes};

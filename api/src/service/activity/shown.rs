@@ -9,13 +9,13 @@ use serde::Serialize;
 use skep_metadata::state::people::label_of;
 use skep_metadata::wire::meta::v1::{EntryKind, NoticeKind, NoticeRecord, WorkspaceScope};
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::PeopleAnswers;
 use super::mass_change::announce::preview_path;
 use crate::app::Caller;
 use crate::auth::rights::if_allowed;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::language::Language;
 use crate::service::paths::by_id::entry_finder::{EntryFinder, ReadableEntry};

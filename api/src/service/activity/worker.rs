@@ -7,10 +7,10 @@ use bytes::Bytes;
 use skep_metadata::wire::meta::v1::people_command::What;
 use skep_metadata::wire::meta::v1::{PutActivities, RoomId, people_query};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
 use skep_raft::workers::WorkerName;
 use tokio::time::{Instant, sleep};
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::Service;
 use crate::service::cluster::led_groups::{LedGroups, WorkLeft, led_datasources};

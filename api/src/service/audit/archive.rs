@@ -8,6 +8,8 @@ use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::identity_command::What;
 use skep_metadata::wire::meta::v1::{AuditArchive, AuditSearch, Precondition};
 use skep_placement::ids::GroupId;
+use skep_ports::BodyError;
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::workers::WorkerHandle;
 
 use super::export;
@@ -15,9 +17,7 @@ use super::reader::{AuditCursor, AuditReader};
 use crate::app::{App, Caller};
 use crate::auth::duties::oversee;
 use crate::auth::rights::WriteContent;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::BodyError;
 use crate::service::content::PutRequest;
 use crate::service::content::extras::PutExtras;
 use crate::service::files::tree::{StatRequest, is_folder};

@@ -13,6 +13,7 @@ use skep_convert::text::BOM;
 use skep_metadata::state::audit::event;
 use skep_metadata::wire::meta::v1::{AuditRecord, AuditSearch, NoteRefusal};
 use skep_placement::ids::{GroupId, RecordId, Stamp};
+use skep_ports::error_code::{ErrorCode, Failure};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::Semaphore;
@@ -20,7 +21,6 @@ use tokio::task::spawn_blocking;
 
 use super::reader::{AuditCursor, AuditReader};
 use super::{names, queue, syntax};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;

@@ -9,8 +9,8 @@ use skep_metadata::wire::meta::v1::{
     AuditRecord, EntryPath, LocateManyQuery, Query, answer, query,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
+use skep_ports::error_code::Failure;
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;

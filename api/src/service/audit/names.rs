@@ -7,8 +7,7 @@ use skep_admission::fair_share::is_short_of_reads;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::AuditRecord;
 use skep_placement::ids::RecordId;
-
-use crate::error_code::Failure;
+use skep_ports::error_code::Failure;
 
 /// Returns the names of the ids in some texts, by each id as it is written there.
 ///

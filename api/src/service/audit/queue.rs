@@ -14,13 +14,13 @@ use skep_metadata::wire::meta::v1::{
     AuditRecord, Command, IdentityCommand, NoteRefusal, command, identity_command,
 };
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::RefusedItem;
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
 use super::allowance::{LineSource, allowances};
 use super::refused_item;
-use crate::error_code::RefusedItem;
 use crate::request::read_ids;
 use crate::{limits, metrics};
 

@@ -9,9 +9,9 @@ use std::str::FromStr;
 
 use skep_metadata::wire::meta::v1::{AuditLine, AuditRecord, AuditSearch};
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{LinePosition, as_permitted, names};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::audit::OversightProof;
 use crate::service::{Service, required};

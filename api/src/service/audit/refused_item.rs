@@ -13,10 +13,10 @@ use skep_metadata::wire::meta::v1::{
     AuditRecord, LocateAnswer, LocateManyQuery, Query, StatQuery, answer, query,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{Failure, RefusedItem};
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
-use crate::error_code::{Failure, RefusedItem};
 use crate::limits;
 use crate::service::id_bytes;
 use crate::service::paths::place::Place;

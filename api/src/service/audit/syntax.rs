@@ -8,8 +8,8 @@
 use std::collections::BTreeMap;
 
 use skep_metadata::wire::meta::v1::{AuditClause, AuditField, AuditSearch, AuditTerm};
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
 const FIELDS: [(&str, AuditField); 17] = [

@@ -5,10 +5,10 @@
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{NodeState, RequestBackup, backup_command};
 use skep_placement::ids::NodeId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::workers::WorkerName;
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 

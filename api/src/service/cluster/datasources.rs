@@ -5,9 +5,9 @@
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{ChangeDatasource, DatasourceRecord, cluster_command};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::lookup::{datasource_named, policy_named};
@@ -119,7 +119,7 @@ mod tests {
     use skep_metadata::wire::meta::v1::{ChangeDatasource, DatasourceRecord};
 
     use super::{DatasourceChange, command_of_change};
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     #[test]
     fn omitted_fields_stay_unchanged() {

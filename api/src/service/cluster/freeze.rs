@@ -3,8 +3,8 @@
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Command, CopyFreeze, TreeCommand, command, tree_command};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::lookup::datasource_named;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
 use skep_raft::workers::WorkerName;
 
-use crate::error_code::Failure;
 use crate::service::Service;
 
 /// The work that is left in one datasource after a step.

@@ -10,10 +10,10 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{self as meta, answer, query};
 use skep_placement::chunk::PgCount;
 use skep_placement::ids::{ChunkId, DatasourceId, PgId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{PLACEMENT_RECORDS_PER_PAGE, PLACEMENT_RECORDS_READ};
 use crate::service::Service;
 

@@ -10,11 +10,11 @@ use skep_metadata::wire::meta::v1::{
     TotalsQuery, answer, command, content_command, query,
 };
 use skep_placement::ids::DatasourceId;
+use skep_ports::ActionMode;
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::workers::WorkerName;
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::ActionMode;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::jobs::readers_of_the_past;

@@ -11,9 +11,9 @@ use futures_util::StreamExt;
 use skep_admission::Limit;
 use skep_metadata::wire::meta::v1::QuotaLimit;
 use skep_placement::ids::RecordId;
+use skep_ports::{BodyError, ByteStream};
 
 use crate::limits;
-use crate::ports::{BodyError, ByteStream};
 
 /// An account, and the base and names of the path of a folder with a quota.
 type QuotaWriter = (RecordId, Bytes, Vec<String>);

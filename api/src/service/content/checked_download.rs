@@ -6,12 +6,12 @@ use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use skep_metadata::state::object_id;
 use skep_metadata::wire::meta::v1::{ContentQuery, Entry, EntryPath, query};
+use skep_ports::error_code::Failure;
+use skep_ports::transfer_retry::TransferRetry;
+use skep_ports::{BodyError, ByteStream};
 
 use crate::auth::rights::{Authorized, PreviewContent};
-use crate::error_code::Failure;
 use crate::metrics;
-use crate::ports::transfer_retry::TransferRetry;
-use crate::ports::{BodyError, ByteStream};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::paths::place::Place;

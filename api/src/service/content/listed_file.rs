@@ -2,10 +2,10 @@
 
 use skep_metadata::wire::meta::v1::{ContentQuery, EntryPath, answer, query};
 use skep_placement::ids::{EntryId, VersionId};
+use skep_ports::error_code::Failure;
 
 use super::{OpenFile, OpenRequest};
 use crate::auth::rights::{Authorized, ReadContent, Subject};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::paths::place::Place;

@@ -28,12 +28,12 @@ use super::quota::Growth;
 use super::{INLINE_LENGTH_BYTES_MAX, OpenFile, PutRequest, md5_bytes, write_request};
 use crate::app::Caller;
 use crate::auth::rights::WriteContent;
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::ByteStream;
 use crate::service::objects::write_scope;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::{command_of, id_bytes, required};
+use skep_ports::ByteStream;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// The id of an upload, among those of its owner.
 #[derive(Clone, Copy, Debug)]

@@ -7,13 +7,13 @@ use skep_metadata::wire::meta::v1::{
     ContentAnswer, ContentQuery, Entry, VersionRecord, answer, query,
 };
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::{ByteStream, ReadRequest};
 
 use super::checked_download::with_rights_checks;
 use super::unrestored;
 use crate::auth::rights::{Authorized, ContentAction, PreviewContent};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::{ByteStream, ReadRequest};
 use crate::request::context::RequestContext;
 use crate::service::audit::reads::AuditedRead;
 use crate::service::files::tree::{absent_or_fault, is_folder};

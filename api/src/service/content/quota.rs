@@ -16,11 +16,11 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{GroupId, PoolId};
 use skep_placement::profile::{Code, FailureDomain, Profile};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::{BodyError, ByteStream};
 use tokio::time::Instant;
 
 use crate::auth::rights::{Action, Authorized, ReadTree};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::{BodyError, ByteStream};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::files::tree::StatRequest;
@@ -376,7 +376,7 @@ mod tests {
     use skep_placement::profile::Code;
 
     use super::{DatasourceQuota, Growth, fits};
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     #[test]
     fn growth_beyond_a_quota_is_refused_but_shrinking_is_allowed() {

@@ -22,6 +22,8 @@ use skep_metadata::wire::meta::v1::{
     VersionsQuery, answer, command, content_command, new_content, query, tree_command,
 };
 use skep_placement::ids::{RecordId, VersionId};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::{ByteStream, ContentWriteRequest, Written};
 use skep_raft::errors::ProposeError;
 use uuid::Uuid;
 
@@ -29,8 +31,6 @@ use super::extras::PutExtras;
 use super::quota::Growth;
 use super::upload_pin::UploadPin;
 use crate::auth::rights::{Authorized, WriteContent};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::{ByteStream, ContentWriteRequest, Written};
 use crate::request::context::RequestContext;
 use crate::request::read_ids;
 use crate::service::content::{PutRequest, refuse_early};

@@ -3,12 +3,12 @@
 use skep_metadata::wire::meta::v1::{
     NewContent, PutFile, TreeCommand, command, new_content, tree_command,
 };
+use skep_ports::error_code::Failure;
 
 use super::extras::PutExtras;
 use super::upload_pin::UploadPin;
 use super::{OpenFile, PutRequest, PutResult};
 use crate::auth::rights::{Authorized, WriteContent};
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::files::tree::entry_of;

@@ -10,13 +10,13 @@ use futures_util::{FutureExt, StreamExt, stream};
 use skep_metadata::state::rights;
 use skep_placement::ids::GroupId;
 use skep_placement::limits::WHOLE_COPY_LENGTH_BYTES_MAX;
+use skep_ports::error_code::Failure;
+use skep_ports::{ByteStream, ContentWriteRequest};
 use tokio::time::Instant;
 
 use super::extras::PutExtras;
 use super::{INLINE_LENGTH_BYTES_MAX, PutRequest, StoredBody, write_request};
 use crate::auth::rights::{Authorized, WriteContent};
-use crate::error_code::Failure;
-use crate::ports::{ByteStream, ContentWriteRequest};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::paths::place::Place;

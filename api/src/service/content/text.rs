@@ -2,10 +2,10 @@
 
 use futures_util::TryStreamExt;
 use skep_convert::text::{BOM, TextEncoding, TextExtent};
+use skep_ports::ReadRequest;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{OpenFile, unrestored};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::ReadRequest;
 use crate::request::context::RequestContext;
 
 /// A decoded file, or its beginning.

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use skep_metadata::wire::meta::v1::{ContentAnswer, ContentQuery, answer, query};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::Service;
 

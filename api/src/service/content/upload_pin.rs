@@ -15,12 +15,12 @@ use skep_metadata::wire::meta::v1::{
     query, tree_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId};
+use skep_ports::ByteStream;
+use skep_ports::error_code::Failure;
 use tokio::time::Instant;
 
 use crate::auth::rights::{Authorized, WriteContent};
-use crate::error_code::Failure;
 use crate::limits;
-use crate::ports::ByteStream;
 use crate::request::context::RequestContext;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::paths::place::Place;
@@ -223,7 +223,7 @@ mod tests {
     use futures_util::{StreamExt, TryStreamExt, stream};
 
     use super::arrives_promptly;
-    use crate::ports::ByteStream;
+    use skep_ports::ByteStream;
 
     #[tokio::test]
     async fn only_a_complete_body_is_prompt_and_no_byte_is_lost() {

@@ -12,11 +12,11 @@ use skep_metadata::wire::meta::v1::{
     VerdictKind, VersionRecord, answer, query,
 };
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::{ErrorCode, Failure, ScanRefusal};
+use skep_ports::scanning::{ContentScanner, ScanWait};
 use tokio::time::{Instant, timeout_at};
 
 use super::OpenFile;
-use crate::error_code::{ErrorCode, Failure, ScanRefusal};
-use crate::ports::scanning::{ContentScanner, ScanWait};
 use crate::service::Service;
 
 /// The time for which a search waits for the verdicts that its excerpts need.

@@ -8,11 +8,11 @@ use skep_metadata::state::rights::Decision;
 use skep_metadata::wire::meta::v1::{
     EntryKind, ListQuery, Query, ReadPurpose, StatQuery, answer, query,
 };
+use skep_ports::error_code::Failure;
 
 use super::better_decision;
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, Subject, if_allowed};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::collected_size::CollectedSize;
 use crate::service::files::tree::{StatRequest, is_folder};

@@ -11,9 +11,9 @@ use skep_metadata::wire::meta::v1::{
     LocateQuery, WorkspaceRecord, WorkspaceRoot, WorkspaceScope, answer, query,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::paths::all_homes::user_of;
 use crate::service::people::identity::record_id;

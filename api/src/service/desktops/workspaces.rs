@@ -16,12 +16,12 @@ use skep_metadata::wire::meta::v1::{
     identity_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::Failure;
 
 use super::{better_decision, is_desktop};
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Account, Authorized, ChangeAccount, ReadTree, if_allowed};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::files::tree::StatRequest;
 use crate::service::id_bytes;

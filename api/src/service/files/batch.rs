@@ -13,12 +13,12 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{DatasourceId, EntryId, VersionId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::handle::Proposed;
 
 use super::pinned_moves;
 use super::transfer::check_move;
 use crate::auth::rights::{Action, Authorized, ReadTree, WriteContent, WriteNamespace, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::files::metadata::Namespace;

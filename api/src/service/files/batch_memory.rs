@@ -14,9 +14,9 @@ use skep_admission::budget::{Budget, BudgetPermit};
 use skep_admission::fair_queue::FairQueue;
 use skep_metadata::wire::meta::v1::{Query, TotalsQuery, query};
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::{Instant, timeout};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::account;
 use crate::service::Service;

@@ -10,11 +10,11 @@ use bytes::Bytes;
 use skep_metadata::state::namespace::BOOKMARK;
 use skep_metadata::wire::meta::v1::{Entry, EntryMeta, MetaQuery, Query, answer, query};
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::Failure;
 
 use super::batch::Step;
 use crate::app::Caller;
 use crate::auth::rights::{ReadNamespace, ReadTree, WriteNamespace, if_allowed};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::paths::user_path::UserPath;

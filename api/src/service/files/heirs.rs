@@ -14,10 +14,10 @@ use skep_metadata::wire::meta::v1::{
     EntryPath, KeyCommand, LeavingQuery, MoveEntry, Restrictions, TreeBatch, answer, key_command,
     query,
 };
+use skep_ports::error_code::Failure;
 
 use super::saves;
 use super::tree::{entry_id, is_folder};
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::paths::place::{Place, RECYCLE_BIN};
 use crate::service::{Service, required};

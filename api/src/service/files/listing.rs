@@ -7,10 +7,10 @@ use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
     Entry, EntryKind, EntryPage, EntryPath, ListQuery, answer, query,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::tree::absent_or_fault;
 use crate::auth::rights::{Authorized, ReadTree, Subject};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::audit::reads::AuditedRead;

@@ -6,11 +6,11 @@ use skep_metadata::wire::meta::v1::{
     BatchStep, Entry, HoldsStill, LockKind, LockRecord, LocksQuery, Precondition, RefreshLock,
     RemoveLock, SetLock, TreeBatch, answer, batch_step, query, tree_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::handle::Proposed;
 
 use super::tree::{absent_or_fault, entry_of};
 use crate::auth::rights::{Action, Administer, Authorized, Cluster, ReadTree, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::paths::place::Place;

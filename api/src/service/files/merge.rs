@@ -7,12 +7,12 @@
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Entry, JobRecord, Precondition};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::transfer::TransferRequest;
 use super::tree::{StatRequest, entry_id, is_folder};
 use crate::app::Caller;
 use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::jobs::TransferSources;
 use crate::service::paths::user_path::UserPath;
 

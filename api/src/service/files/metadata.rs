@@ -15,6 +15,7 @@ use skep_metadata::wire::meta::v1::{
     answer, command, query, workspace_command,
 };
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::tree::absent_or_fault;
 use crate::auth::authenticator::SignedIn;
@@ -22,7 +23,6 @@ use crate::auth::rights::{
     Account, Administer, Authorized, Cluster, ReadAccount, ReadNamespace, ReadTree, Subject,
     WriteNamespace,
 };
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::collected_size::CollectedSize;

@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::batch_step::What;
 use skep_metadata::wire::meta::v1::{BatchStep, Entry, EntryPath, MoveEntry, Precondition};
+use skep_ports::error_code::Failure;
 
 use super::restrictions::may_replace;
 use super::tree::is_folder;
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::paths::place::Place;

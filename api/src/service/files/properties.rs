@@ -11,9 +11,9 @@ use skep_metadata::wire::meta::v1::{
     BatchStep, Entry, EntryPath, HoldsStill, Precondition, SetMeta, SetTimes, TreeBatch,
     batch_step, tree_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;

@@ -15,11 +15,11 @@ use skep_metadata::wire::meta::v1::{
     Restrictions, answer, batch_step, query,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::Failure;
 
 use super::pinned_moves;
 use super::tree::{entry_id, is_folder};
 use crate::auth::rights::{Action, Authorized};
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::paths::place::Place;
 use crate::service::{Service, required};

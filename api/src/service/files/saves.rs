@@ -14,11 +14,11 @@ use skep_metadata::wire::meta::v1::{
     TreeCommand, answer, batch_step, command, query,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::Failure;
 
 use super::heirs;
 use super::tree::is_folder;
 use crate::auth::rights::{Action, Authorized};
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::request::quirks::Quirk;
 use crate::service::Service;

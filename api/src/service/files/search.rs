@@ -9,12 +9,12 @@ use futures_util::future::join_all;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::DatasourceId;
+use skep_ports::Random;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadContent, ReadTree};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::Random;
 use crate::search::{ChosenIndexes, Passage, SearchHit, SearchTerms, SubtreeKey, limits};
 use crate::service::collected_size::CollectedSize;
 use crate::service::content::verdict;

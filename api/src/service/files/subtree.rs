@@ -5,10 +5,10 @@ use bytes::Bytes;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{Entry, EntryPath, WalkEntry, WalkQuery, answer, query};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
 
 use super::tree::is_folder;
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::service::Service;
 
 /// A walk in which parents come before their members. Its pages are not of one instant, so bind the

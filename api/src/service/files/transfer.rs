@@ -2,11 +2,11 @@
 //! datasources or are too large for one command run as jobs.
 
 use skep_metadata::wire::meta::v1::{CopyEntry, Entry, MoveEntry, Precondition, tree_command};
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::handle::Proposed;
 
 use super::tree::entry_of;
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::history::recycle::{bin_root, note_of_place};
 use crate::service::paths::place::Place;

@@ -7,10 +7,10 @@ use skep_metadata::wire::meta::v1::{
     VersionPage, VersionsQuery, answer, query, tree_command,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::handle::Proposed;
 
 use crate::auth::rights::{Action, Authorized, ReadTree, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::audit::reads::AuditedRead;
@@ -374,9 +374,9 @@ mod tests {
 
     use super::parent_fault;
     use crate::auth::authenticator::SignedIn;
-    use crate::error_code::ErrorCode;
     use crate::service::paths::place::Place;
     use crate::service::paths::place::tests::workspace;
+    use skep_ports::error_code::ErrorCode;
 
     #[test]
     fn a_missing_parent_differs_from_a_missing_entry() {

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{Entry, EntryPath, WalkEntry, WalkQuery, answer, query};
+use skep_ports::error_code::Failure;
 
 use super::tree::absent_or_fault;
 use crate::app::Caller;
 use crate::auth::rights::{Action, Authorized, ReadTree};
-use crate::error_code::Failure;
 use crate::service::paths::place::Place;
 
 /// A walk at the instant of its place, or else of its first page. Parents come before their

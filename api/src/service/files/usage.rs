@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::tree::is_folder;
 use super::tree_walk::TreeWalk;
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::search::extension_of;
 use crate::service::paths::place::{Place, RECYCLE_BIN};

@@ -9,10 +9,10 @@ use bytes::Bytes;
 use skep_metadata::wire::meta::v1::MemberRole;
 use skep_placement::ids::{GroupId, NodeId};
 use skep_placement::rendezvous_hash;
+use skep_ports::peer_requests::{LiveNodes, PeerRequest};
 use tokio::time::{sleep, timeout};
 
 use crate::limits;
-use crate::ports::peer_requests::{LiveNodes, PeerRequest};
 use crate::service::Service;
 
 /// The answer of a node that has waited. Any other answer makes the asking node poll.

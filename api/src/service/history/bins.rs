@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use skep_metadata::wire::meta::v1::{Entry, LocateAnswer, LocateManyQuery, answer, query};
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::recycle::{NOTE, path_of_note};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::collected_size::CollectedSize;
 use crate::service::files::listing::ListRequest;

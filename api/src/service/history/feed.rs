@@ -17,11 +17,11 @@ use skep_metadata::wire::meta::v1::{
     ChangeKind, ChangesPage, ChangesQuery, EntryKind, EntryPlace, FeedChange, answer, query,
 };
 use skep_placement::ids::{EntryId, VersionId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::auth::rights::{Authorized, ReadTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::request::read_ids;

@@ -5,8 +5,8 @@
 
 use skep_metadata::wire::meta::v1::{TimeGapsQuery, answer, query};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::Service;
 use crate::service::paths::instant::{check_past, show};
 

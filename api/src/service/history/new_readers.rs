@@ -14,9 +14,9 @@ use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::{
     DiffPage, DiffQuery, Entry, EntryPath, ParentsPin, Precondition, answer, query,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::paths::place::Place;

@@ -12,12 +12,12 @@ use skep_metadata::wire::meta::v1::{
     BatchStep, CreateFolder, DeleteEntry, Entry, EntryPath, HoldsStill, Precondition, TreeBatch,
     UseVersion, WalkEntry, WalkPage, WalkQuery, answer, batch_step, query, tree_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::new_readers::is_own_past;
 use super::recycle::{bin_root, note_of_place};
 use super::restore::RestoreSettings;
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::collected_size::CollectedSize;

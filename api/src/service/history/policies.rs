@@ -13,9 +13,9 @@ use skep_metadata::wire::meta::v1::{
     VersioningPolicyRecord, answer, cluster_command, command, query,
 };
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::lookup::{datasource_named, policy_named};

@@ -8,12 +8,12 @@ use skep_metadata::wire::meta::v1::{
     ChangeKind, ChangesPage, ChangesQuery, FeedChange, StatQuery, answer, query,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::newest_first::{NewestFirst, Position};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree, if_allowed};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;

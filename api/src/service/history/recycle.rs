@@ -10,10 +10,10 @@ use skep_metadata::wire::meta::v1::{
     BatchStep, Entry, EntryPath, LocateQuery, MoveEntry, TreeBatch, answer, batch_step, query,
     tree_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::stand_in;
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::files::transfer::check_move;
 use crate::service::files::tree::{StatRequest, check_same_entry};

@@ -20,10 +20,10 @@ mod plan;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Command, RestorePlan, TreeBatch, tree_command};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;

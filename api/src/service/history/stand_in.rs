@@ -16,8 +16,8 @@ use skep_metadata::wire::meta::v1::{
     LocateAnswer, MoveEntry, Precondition, StatQuery, answer, attachment, query,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::files::subtree::Subtree;
 use crate::service::files::tree::{DeleteRequest, is_folder};

@@ -7,9 +7,9 @@ use skep_metadata::wire::meta::v1::{
     UseVersion, VersionRecord, answer, query, tree_command,
 };
 use skep_placement::ids::{EntryId, VersionId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::auth::rights::{Action, Authorized, WriteContent};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::files::tree::entry_of;
 use crate::service::paths::place::Place;

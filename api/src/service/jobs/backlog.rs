@@ -4,9 +4,9 @@ use bytes::Bytes;
 use skep_admission::Limit;
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::JobState;
+use skep_ports::error_code::Failure;
 
 use super::{JobKind, job_id};
-use crate::error_code::Failure;
 use crate::limits;
 
 /// Fails if an account has too many unfinished jobs. The check is serialized per node only, so

@@ -12,6 +12,7 @@ use skep_metadata::wire::meta::v1::{
     Actor, JobCommand, JobRecord, JobState, ReportJob, command, job_command,
 };
 use skep_placement::ids::{GroupId, NodeId, RecordId};
+use skep_ports::error_code::Failure;
 use skep_raft::errors::ProposeError;
 use tokio::time::Instant;
 
@@ -21,7 +22,6 @@ use super::submitted::StoredConditions;
 use super::transfer::work::ItemProgress;
 use super::{Service, job_id};
 use crate::app::remote_or_unspecified;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::{command_of, id_bytes};

@@ -10,6 +10,7 @@ use std::time::Duration;
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{DeleteEntry, EntryPath, JobRecord, JobState, tree_command};
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::claimed_job::ClaimedJob;
 use super::homes::home_route::{self, RouteChange};
@@ -21,7 +22,6 @@ use super::transfer::remove_source::hidden_source_path;
 use super::transfer::staged_copy::staged_path;
 use super::unrestricted::Unrestricted;
 use super::worker::cluster_context;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::Service;
 

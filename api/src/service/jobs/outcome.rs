@@ -1,9 +1,9 @@
 //! Reads from the record of an ended job what it has done, for a request that has waited for it.
 
 use skep_metadata::wire::meta::v1::{JobRecord, JobState};
+use skep_ports::error_code::{AuditRule, ErrorCode, Failure};
 
 use super::position::JobPosition;
-use crate::error_code::{AuditRule, ErrorCode, Failure};
 
 /// Converts a failed job into the failure for the request that waits on it. Rejected commands were
 /// already audited by their group, but authorization failures were not.

@@ -4,9 +4,9 @@ use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::JobRecord;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::submitted::{StoredConditions, StoredPrecondition};
-use crate::error_code::{ErrorCode, Failure};
 
 /// The kinds of job that this version can run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,10 +8,10 @@
 //! job whose staged entries survive. So the job also fails if it is older than that.
 
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::claimed_job::ClaimedJob;
 use super::position::JobPosition;
-use crate::error_code::{ErrorCode, Failure};
 
 /// Records the generations of the groups that the job is about to use, and fails like [`check`].
 pub(super) async fn note(

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{CreateJob, JobCommand, JobRecord, command, job_command};
 use skep_placement::ids::{EntryId, GroupId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::position::JobPosition;
 use super::transfer::staged_copy::staged_root;
@@ -15,7 +16,6 @@ use super::transfer::transfer_job::{copied_entry, was_made_as};
 use super::{JobKind, TransferParameters, has_ended, job_id, transfer_label};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Administer, Authorized, Cluster, ReadTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::files::tree::{StatRequest, entry_id};
 use crate::service::paths::place::Place;

@@ -13,13 +13,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::claimed_job::ClaimedJob;
 use super::position::JobPosition;
 use super::record::RestoreParameters;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::history::restore::former_home::{HomeFinder, PreparedRestore};
 use crate::service::history::restore::headway::RestoreHeadway;

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{DismissJob, JobCommand, JobRecord, command, job_command};
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::Failure;
 
 use super::JobKind;
 use crate::app::Caller;
-use crate::error_code::Failure;
 
 /// Takes an ended job off the lists.
 pub(crate) async fn dismiss(caller: &Caller, job: RecordId) -> Result<(), Failure> {

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use skep_metadata::wire::meta::v1::tree_command;
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::handle::Proposed;
 use tokio::time::Instant;
 
 use super::claimed_job::ClaimedJob;
 use super::transfer::endpoints::TransferEndpoints;
 use crate::auth::rights::{Action, Authorized};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::paths::place::Place;

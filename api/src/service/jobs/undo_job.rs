@@ -9,11 +9,11 @@ pub(crate) use super::position::JobPosition;
 use super::record::UNDO;
 use super::steps::retried;
 use crate::auth::rights::{Account, Authorized, ReadAccount, WriteTree};
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::files::restrictions::confine_notes;
 use crate::service::paths::place::Place;
+use skep_ports::error_code::Failure;
 
 /// The work of an undo job. The undo implements it for [`ClaimedJob`].
 pub(crate) trait UndoWork {

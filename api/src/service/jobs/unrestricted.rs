@@ -9,10 +9,10 @@ use skep_metadata::wire::meta::v1::{
     TreeCommand, WalkPage, WalkQuery, answer, command, query, tree_command,
 };
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
 use tokio::time::Instant;
 
 use super::worker::cluster_context;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::{Service, command_of, required};
 

@@ -11,6 +11,8 @@ use skep_metadata::wire::meta::v1::{
     command, identity_command, job_command,
 };
 use skep_placement::ids::{GroupId, NodeId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::scanning::ContentScanner;
 use skep_raft::workers::WorkerName;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
@@ -24,8 +26,6 @@ use super::schedule::JobSchedule;
 use super::transfer::transfer_job;
 use super::undo_job::{UndoWork, is_undo};
 use super::{Service, job_id, leftovers, restore_job};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::scanning::ContentScanner;
 use crate::request::context::RequestContext;
 use crate::service::command_of;
 use crate::{limits, metrics};

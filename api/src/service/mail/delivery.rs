@@ -13,15 +13,15 @@ use lettre::transport::smtp::extension::Extension;
 use skep_admission::out_of_line;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{MailRecord, MailSettings, QueuedMail};
+use skep_ports::error_code::Failure;
+use skep_ports::outside::{ExchangeFault, OutsideServer, contain, error_line};
 use skep_raft::workers::WorkerName;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::access_token::{MailTokenError, MailTokenRequest};
 use super::{MESSAGE_PURPOSE, PASSWORD_PURPOSE, REFRESH_TOKEN_PURPOSE, address, refusal, session};
-use crate::error_code::Failure;
 use crate::limits;
-use crate::ports::outside::{ExchangeFault, OutsideServer, contain, error_line};
 use crate::service::Service;
 use crate::service::jobs::worker::cluster_context;
 

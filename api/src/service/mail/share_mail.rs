@@ -7,9 +7,9 @@ use skep_metadata::state::rights::member_rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{QueueMails, UserRecord, WorkspaceRecord, WorkspaceScope};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{Mail, bad_request, language_for, may_mail, sender_name, settings_of};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;

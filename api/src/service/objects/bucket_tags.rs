@@ -6,11 +6,11 @@ use skep_metadata::wire::meta::v1::{
     PutWorkspace, WorkspaceCommand, WorkspaceRecord, command, workspace_command,
 };
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::Failure;
 
 use super::buckets;
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
-use crate::error_code::Failure;
 use crate::service::is_outdated;
 use crate::service::people::identity::record_id;
 

@@ -14,12 +14,12 @@ use skep_metadata::wire::meta::v1::{
     part_command, query,
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::{AuditRule, ErrorCode, Failure};
+use skep_ports::{ActionMode, ClusterAction, NewDatasource};
 
 use super::{holds, on_keys, unlisted};
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
-use crate::error_code::{AuditRule, ErrorCode, Failure};
-use crate::ports::{ActionMode, ClusterAction, NewDatasource};
 use crate::service::content::multipart;
 use crate::service::id_bytes;
 use crate::service::lookup::{datasource_named, workspace_named};

@@ -9,10 +9,10 @@ use skep_metadata::state::rights::{Target, bits, rights_at};
 use skep_metadata::wire::meta::v1::{
     ContainedQuery, EntryPath, ExpiryRule, ExpiryRules, Reach, answer, query,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::paths::place::Place;
 
 const DELETING: u32 = bits::READ | bits::REMOVE;

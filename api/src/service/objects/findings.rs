@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use skep_metadata::state::rights::Facts;
 use skep_metadata::system_view::SystemView;
+use skep_ports::{BucketFindings, Warning, WarningKind};
 use skep_raft::handle::Metadata;
 use tokio::time::{Instant, timeout_at};
 
@@ -14,7 +15,6 @@ use super::buckets::DATASOURCE;
 use super::folders::{self, BucketFolder};
 use super::holds::DAYS_MAX;
 use super::public;
-use crate::ports::{BucketFindings, Warning, WarningKind};
 
 /// The most lines of one kind.
 const SHOWN_MAX: usize = 20;

@@ -3,11 +3,11 @@
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{EntryPath, ListQuery, Query, answer, query};
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::Failure;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
 use super::buckets::DATASOURCE;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::files::tree::{entry_id, is_folder};
 use crate::service::id_bytes;

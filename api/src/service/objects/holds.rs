@@ -11,11 +11,11 @@ use skep_metadata::wire::meta::v1::{
     command, key_command, workspace_command,
 };
 use skep_placement::ids::GroupId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{KeyRoot, ObjectPath, buckets, on_keys, rules};
 use crate::app::Caller;
 use crate::auth::rights::WriteContent;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::is_outdated;
 use crate::service::people::identity::record_id;
 

@@ -7,10 +7,10 @@ use skep_metadata::wire::meta::v1::{
     command, key_command, query,
 };
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::on_keys;
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::{entry_id, is_folder};
 use crate::service::id_bytes;
 use crate::service::paths::place::RECYCLE_BIN;

@@ -5,11 +5,11 @@ use skep_metadata::wire::meta::v1::{
     CurrentRecord, Entry, KeyPage, KeysQuery, VersionRecord, VersionsQuery, answer, query,
 };
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::Failure;
 
 use super::{ObjectPath, scoped};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
-use crate::error_code::Failure;
 use crate::service::audit::reads::AuditedRead;
 use crate::service::paths::place::Place;
 

@@ -11,12 +11,12 @@ use futures_util::{StreamExt, stream};
 use serde::Serialize;
 use skep_metadata::wire::meta::v1::{Query, WorkspaceRecord, answer, query};
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
 use tokio::time::Instant;
 use utoipa::ToSchema;
 
 use super::{buckets, public};
 use crate::app::Caller;
-use crate::error_code::Failure;
 
 const GROUP_WAIT: Duration = Duration::from_secs(2);
 const QUERIES_PER_GROUP: usize = 16;

@@ -12,11 +12,11 @@ use skep_metadata::wire::meta::v1::{
     workspace_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::buckets;
 use crate::app::Caller;
 use crate::auth::rights::{Action, Authorized, ChangeAccount, ReadContent, ReadTree, Subject};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::people::identity::record_id;
 use crate::service::sharing::links::broken_rules;
 use crate::service::{id_bytes, is_outdated};

@@ -9,11 +9,11 @@ use skep_metadata::wire::meta::v1::{
     workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
+use skep_ports::error_code::Failure;
 
 use super::buckets::is_bucket;
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::paths::place::Place;
 use crate::service::people::identity::record_id;

@@ -9,11 +9,11 @@ use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{
     ObjectVersion, Precondition, RemoveKey, Restrictions, key_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{ObjectPath, on_keys, scoped};
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::DeleteRequest;
 use crate::service::paths::place::Place;
 

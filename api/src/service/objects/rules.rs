@@ -3,11 +3,11 @@
 use skep_metadata::wire::meta::v1::{
     RootRules, SetRootRules, answer, key_command, query, set_root_rules,
 };
+use skep_ports::error_code::Failure;
 
 use super::{buckets, expiry_rights, on_keys, read_only};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
-use crate::error_code::Failure;
 use crate::service::files::tree::absent_or_fault;
 
 /// Returns the rules of a workspace, which are empty unless it was created as a bucket.

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use skep_metadata::state::implicit::NamedFolders;
 use skep_metadata::state::rights::{bits, scoped_ids};
 use skep_metadata::wire::meta::v1::{EntryPath, LocateAnswer, LocateManyQuery, answer, query};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{KeyRoot, buckets};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::is_folder;
 use crate::service::id_bytes;
 use crate::service::paths::place::Place;

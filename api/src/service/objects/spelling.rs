@@ -5,11 +5,11 @@
 
 use skep_metadata::state::name::{composed, is_composed};
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
+use skep_ports::error_code::Failure;
 
 use super::buckets::is_bucket;
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
-use crate::error_code::Failure;
 use crate::service::files::tree::StatRequest;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;

@@ -8,10 +8,10 @@ use skep_metadata::wire::meta::v1::{
     BatchStep, DeleteEntry, EntryPath, HoldsStill, KeysQuery, ListQuery, Precondition, TreeBatch,
     answer, query, tree_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::paths::place::Place;
 

@@ -3,11 +3,11 @@
 use skep_metadata::state::object_id;
 use skep_metadata::wire::meta::v1::{ObjectAnswer, ObjectQuery, ObjectVersion, answer, query};
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{ObjectPath, buckets};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::absent_or_fault;
 
 /// Returns true if `version` means the current one where keys have no versions of their own.

@@ -5,10 +5,10 @@
 
 use skep_metadata::state::rights::scoped_ids;
 use skep_metadata::wire::meta::v1::{EntryPath, LocateManyQuery, Query, answer, query};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::app::Caller;
 use crate::auth::rights::if_allowed;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::{id_bytes, required};

@@ -4,8 +4,8 @@
 
 use skep_metadata::state::limits::{ORGANISATION_LINKS_MAX, ORGANISATION_URL_BYTES_MAX};
 use skep_metadata::wire::meta::v1::OrganisationLink;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits::NAME_BYTES;
 
 pub(super) fn check(links: &[OrganisationLink]) -> Result<(), Failure> {

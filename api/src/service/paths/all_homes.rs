@@ -5,11 +5,11 @@ use skep_metadata::wire::meta::v1::{
     Entry, EntryKind, EntryPath, FolderSums, ListQuery, UserRecord, WorkspaceRoot, answer, query,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
+use skep_ports::home_name;
 
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::limits;
-use crate::ports::home_name;
 use crate::request::context::RequestContext;
 use crate::service::{Service, id_bytes};
 

@@ -13,12 +13,12 @@ use futures_util::{StreamExt, stream};
 use skep_admission::out_of_line;
 use skep_metadata::state::lineage;
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use self::by_prefix::place_of_prefix;
 use self::preference::{Preference, Rank};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::paths::place::Place;
 
@@ -182,9 +182,9 @@ mod tests {
 
     use super::below_root;
     use crate::auth::authenticator::SignedIn;
-    use crate::ports::home_name;
     use crate::service::paths::place::Place;
     use crate::service::paths::place::tests::workspace;
+    use skep_ports::home_name;
 
     fn names(text: &str) -> Vec<String> {
         text.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect()

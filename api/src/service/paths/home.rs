@@ -14,12 +14,12 @@ use skep_metadata::wire::meta::v1::{
     WorkspaceRecord, answer, query, tree_command,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
+use skep_ports::home_name;
 
 use super::place::Place;
 use crate::auth::rights::{Action, Administer, Authorized, Cluster};
-use crate::error_code::Failure;
 use crate::limits;
-use crate::ports::home_name;
 use crate::request::context::RequestContext;
 use crate::service::people::identity::record_id;
 use crate::service::queries::PlaceQuestion;

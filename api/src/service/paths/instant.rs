@@ -1,9 +1,8 @@
 //! Converts between the instants that clients send and the stamps that groups use.
 
+use skep_ports::error_code::{ErrorCode, Failure};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
-
-use crate::error_code::{ErrorCode, Failure};
 
 /// The allowance for client clocks that run ahead of this node's clock.
 const AHEAD_MICROS: u64 = 60 * 1_000_000;

@@ -9,10 +9,10 @@ use skep_metadata::wire::meta::v1::query::What;
 use skep_metadata::wire::meta::v1::{Answer, Entry, ListQuery, Query};
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{GroupId, VersionId};
+use skep_ports::error_code::Failure;
 use tokio::time::Instant;
 
 use super::place::Place;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::{Service, required};
 

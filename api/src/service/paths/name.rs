@@ -4,8 +4,7 @@
 //! other systems.
 
 use skep_metadata::state::name::{composed, fault, fault_of_new, folded_login};
-
-use crate::error_code::{ErrorCode, Failure};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 /// Validates a name in a path. It keeps its bytes, because only the tree knows whether it refers to
 /// an entry of the first format.

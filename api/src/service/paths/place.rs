@@ -22,10 +22,10 @@ use self::routing::PartRoute;
 pub(crate) use self::routing::is_in_closed_home;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Subject, is_write};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::home_name;
 use crate::service::paths::instant;
 use crate::service::paths::user_path::UserPath;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::home_name;
 
 /// The name of the folder that receives deleted entries.
 pub const RECYCLE_BIN: &str = "recycle_bin";
@@ -440,7 +440,7 @@ pub(crate) mod tests {
 
     use super::Place;
     use crate::auth::authenticator::SignedIn;
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     pub(crate) fn workspace(slug: &str, folder_per_user: bool) -> WorkspaceRecord {
         let root = WorkspaceRoot {
@@ -478,7 +478,7 @@ pub(crate) mod tests {
     #[test]
     fn a_home_folder_is_named_after_the_user_id() {
         let place = place(true, "files/a");
-        let home = crate::ports::home_name(SignedIn::operator().identity().user);
+        let home = skep_ports::home_name(SignedIn::operator().identity().user);
         assert_eq!(place.entry().names, [home.as_str(), "a"]);
         assert_eq!((place.root().names, place.root_depth()), (vec![home], 1));
         assert!(place.home().is_some());

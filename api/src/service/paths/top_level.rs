@@ -13,10 +13,10 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::place::Place;
 use crate::auth::rights::{Action, Authorized, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 

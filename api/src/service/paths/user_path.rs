@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use skep_metadata::state::name::is_composed;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::name::{check_name, name_of};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
 /// A path whose components are all valid names. It is cheap to clone.
@@ -164,7 +164,7 @@ mod tests {
     use proptest::prelude::{ProptestConfig, prop_assert_eq, proptest};
 
     use super::UserPath;
-    use crate::error_code::ErrorCode;
+    use skep_ports::error_code::ErrorCode;
 
     fn parsed(text: &str) -> UserPath {
         text.parse().expect("a good path")

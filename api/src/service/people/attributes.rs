@@ -12,11 +12,11 @@ use skep_metadata::state::people::{
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
 use skep_metadata::wire::meta::v1::{UserProfile, UserRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{Viewer, check_label, forbidden, malformed, require};
 use crate::app::App;
 use crate::app::features::WithConnectors;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::field_names::check_attribute;
 use crate::service::language::Language;
 use crate::service::people::identity::record_id;

@@ -13,9 +13,9 @@ use skep_metadata::state::people::RoleHolder;
 use skep_metadata::state::resource_policy::Subjects;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use self::audience::{Audience, CircleMembers};
-use crate::error_code::Failure;
 use crate::search::folded_words;
 use crate::service::Service;
 

@@ -7,10 +7,10 @@ use skep_metadata::wire::meta::v1::{
     DeleteUserGroup, PutUserGroup, ResourcePolicy, UserGroupRecord,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::{Viewer, change, check_label, malformed};
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::service::id_bytes;
 use crate::service::paths::name::check_name;
 use crate::service::people::identity::record_id;

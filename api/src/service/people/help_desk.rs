@@ -12,13 +12,13 @@ use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{EndSessions, UserRecord, sign_in_command};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::identity::record_id;
 use super::{Viewer, forbidden};
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, ChangeAccount, Subject};
-use crate::error_code::{ErrorCode, Failure};
 
 impl Viewer {
     /// Returns true if the viewer may act on this account as a help desk.

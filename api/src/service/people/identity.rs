@@ -7,13 +7,13 @@ use skep_metadata::wire::meta::v1::{
     UserRecord, command, identity_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use crate::auth::authenticator::Authenticator;
 use crate::auth::rights::{Action, Administer, Authorized, Cluster, Subject};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::lookup::workspace_named;
 use crate::service::paths::name::login_of;
 use crate::service::{Service, id_bytes, is_outdated};

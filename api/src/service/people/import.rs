@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_metadata::state::people::{group_of, is_internal, label_of};
+use skep_ports::error_code::Failure;
+use skep_ports::secret::Secret;
 use unicode_normalization::UnicodeNormalization;
 
 use super::attributes::{DISPLAY_NAME, EMAIL};
@@ -13,8 +15,6 @@ use super::identity::record_id;
 use super::users::{self, UserForm};
 use super::{Viewer, malformed};
 use crate::app::Caller;
-use crate::error_code::Failure;
-use crate::secret::Secret;
 use crate::service::paths::name::check_name;
 
 pub(crate) mod sheet;

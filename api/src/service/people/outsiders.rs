@@ -8,10 +8,10 @@ use skep_metadata::state::people::RoleHolder;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Actor, ChangesPage};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::Viewer;
 use crate::auth::authenticator::SignedIn;
-use crate::error_code::Failure;
 use crate::service::Service;
 
 /// The name that replaces a hidden one. New logins are in lower case, so it is nobody's.

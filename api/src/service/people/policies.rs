@@ -5,9 +5,9 @@ use skep_metadata::state::people::{parse_role, profile_named, role_text};
 use skep_metadata::state::resource_policy::{self, ObjectAction, Visibility};
 use skep_metadata::state::rights::gate::JsonConditions;
 use skep_metadata::wire::meta::v1::{ResourcePolicy, UserProfile};
+use skep_ports::error_code::Failure;
 
 use super::{Viewer, forbidden, malformed, require};
-use crate::error_code::Failure;
 use crate::service::people::identity::record_id;
 
 impl Viewer {

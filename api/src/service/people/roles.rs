@@ -14,10 +14,10 @@ use skep_metadata::wire::meta::v1::{
     UserRecord,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{Viewer, change, check_label, forbidden, malformed, require};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::people::identity::{check_meant, record_id};
 use crate::service::revision::{check_revision, check_save};

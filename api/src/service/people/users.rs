@@ -11,13 +11,13 @@ use skep_metadata::wire::meta::v1::{
     DeleteUser, PutUser, ResourcePolicy, SaveUser, SetPassword, SetRoles, UserProfile, UserRecord,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::attributes::AttributeEdit;
 use super::{Viewer, change, forbidden, groups, malformed, require, roles};
 use crate::app::Caller;
 use crate::auth::password::check_strength;
-use crate::error_code::{ErrorCode, Failure};
-use crate::secret::Secret;
 use crate::service::count_attempt;
 use crate::service::id_bytes;
 use crate::service::mail::{Mail, language_for};

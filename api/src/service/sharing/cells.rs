@@ -12,6 +12,7 @@ use skep_metadata::wire::meta::v1::{
     workspace_command,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::roots::{self, Selected};
 use super::{
@@ -20,7 +21,6 @@ use super::{
 };
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::files::tree::FolderRequest;
 use crate::service::id_bytes;

@@ -9,11 +9,11 @@ use skep_metadata::state::rights::bits;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::UserProfile;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::{Members, Share, ShareOperation, bad, cells, forbidden, roots, viewer};
 use crate::app::Caller;
 use crate::auth::rights::{ReadContent, WriteContent, if_allowed};
-use crate::error_code::Failure;
 use crate::service::id_bytes;
 use crate::service::people::identity::record_id;
 

@@ -12,11 +12,11 @@ use skep_metadata::wire::meta::v1::{
     WorkspaceRecord, answer, command, query, tree_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
 use super::link_ended;
 use crate::auth::rights::{Action, Authorized};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::paths::place::Place;

@@ -6,10 +6,10 @@
 use skep_metadata::state::rights::{bits, rights_at};
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::auth::rights::{ReadAccount, ReadTree, WriteTree};
-use crate::error_code::Failure;
 use crate::service::files::tree::{StatRequest, entry_id};
 use crate::service::objects::public;
 use crate::service::paths::user_path::UserPath;

@@ -29,13 +29,13 @@ use skep_metadata::wire::meta::v1::{
     tree_command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::home_name;
 
 use self::fates::{Ending, Fate, Judged, Parties};
 use super::{bad, forbidden};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::home_name;
 use crate::service::cluster::freeze::refuse_frozen;
 use crate::service::desktops::hashed_ids::HashedIds;
 use crate::service::jobs::HomeMove;

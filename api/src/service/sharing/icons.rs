@@ -5,10 +5,10 @@ use skep_metadata::state::resource_policy::ObjectAction;
 use skep_metadata::state::rights::bits;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Entry, EntryMeta};
+use skep_ports::error_code::Failure;
 
 use super::Share;
 use crate::auth::authenticator::SignedIn;
-use crate::error_code::Failure;
 use crate::service::files::tree::entry_id;
 use crate::service::paths::place::Place;
 use crate::service::people::Viewer;

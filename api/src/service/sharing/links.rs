@@ -2,12 +2,12 @@
 
 use skep_metadata::wire::meta::v1::{LinkRecord, SharingRules, WorkspaceRecord, WorkspaceScope};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
+use skep_ports::secret::Secret;
 
 use super::roots::{self, Selected};
 use super::{Share, authorize, bad, delegation, draw_text, forbidden, recipients, viewer};
 use crate::app::Caller;
-use crate::error_code::Failure;
-use crate::secret::Secret;
 
 /// The length of a random hash, which gives 100 bits.
 const HASH_CHARACTERS: usize = 20;

@@ -13,11 +13,11 @@ use skep_metadata::wire::meta::v1::{
     Attachments, FormerPlace, LocateAnswer, MovedRoot, UserRecord, WorkspaceRecord, WorkspaceRoot,
 };
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::Failure;
+use skep_ports::home_name;
 
 use super::roots;
 use super::sweep::gives_access;
-use crate::error_code::Failure;
-use crate::ports::home_name;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::{Service, id_bytes};

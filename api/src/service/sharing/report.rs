@@ -16,12 +16,12 @@ use futures_util::{Stream, StreamExt, stream};
 use skep_metadata::keys::Descending;
 use skep_metadata::wire::meta::v1::WorkspaceScope;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use self::selection::Selection;
 use super::bad;
 use crate::app::Caller;
 use crate::auth::duties::oversee;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::account::run_blocking;
 use crate::service::audit::export;

@@ -9,12 +9,12 @@ use skep_metadata::wire::meta::v1::{
     Entry, PutShare, WorkspaceRoot, answer, query, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::links::broken_rules;
 use super::roots::{self, Selected, entry_of};
 use super::{Share, ShareOperation, authorize, forbidden, propose};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;

@@ -7,11 +7,11 @@ use skep_metadata::wire::meta::v1::{
     Entry, LocateAnswer, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{Share, bad, forbidden, no_share};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::files::tree::{StatRequest, entry_id, is_folder};
 use crate::service::objects::read_only;

@@ -11,10 +11,10 @@ use skep_metadata::wire::meta::v1::{
     command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
+use skep_ports::error_code::Failure;
 use skep_raft::workers::WorkerName;
 
 use super::roots::{located, trial_cell};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::jobs::worker::cluster_context;
 use crate::service::objects::read_only;

@@ -6,11 +6,11 @@
 use ring::digest::{SHA256, digest};
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{Entry, NoticeKind};
+use skep_ports::error_code::Failure;
 
 use super::forbidden;
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
-use crate::error_code::Failure;
 use crate::service::Service;
 use crate::service::paths::place::{Place, RECYCLE_BIN};
 use crate::service::paths::user_path::UserPath;

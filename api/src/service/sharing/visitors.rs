@@ -10,9 +10,9 @@ use ring::digest::{SHA256, digest};
 use skep_admission::Limit;
 use skep_admission::budget::subnet_of;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
 /// The recent activity of visitors on this node.

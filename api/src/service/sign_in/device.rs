@@ -11,14 +11,14 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord};
+use skep_ports::error_code::Failure;
+use skep_ports::secret::Secret;
 
 use crate::app::Caller;
 use crate::auth::ticket::{self, Ticket};
 use crate::auth::{steps, token};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::Service;
 
 /// The client that the ticket names, and the purpose of the seal.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord};
+use skep_ports::error_code::Failure;
 
 use super::sessions::NewToken;
 use crate::app::Caller;
 use crate::auth::steps;
-use crate::error_code::Failure;
 
 /// Issues a token with one scope. It is not part of the caller's session, because an editor saves
 /// after the last tab has closed. It does end with a personal token that has asked for it.

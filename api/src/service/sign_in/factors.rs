@@ -10,13 +10,13 @@ use skep_metadata::wire::meta::v1::{
     DeleteFactor, EndSessions, FactorRecord, PutFactor, SignInRules, UseFactor,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{AuditRule, ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::AccountProof;
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::auth::totp::{self, Seed};
-use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::mail::{Mail, language_for};
 use crate::service::{Service, id_bytes};
 

@@ -12,11 +12,11 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{EndSessions, TokenKind, TokenRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::AccountProof;
 use crate::auth::authenticator::keeps_session_open;
 use crate::auth::{steps, ticket};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::sign_in::sessions::NewToken;

@@ -17,11 +17,11 @@ use skep_metadata::state::people::{profile_name, profile_of, role_text};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::OidcKeyRecord;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{AccountProof, rsa_key};
 use crate::auth::steps;
 use crate::auth::ticket::Ticket;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::account::run_blocking;
 use crate::request::context::RequestContext;

@@ -16,14 +16,14 @@ use skep_metadata::wire::meta::v1::{
     TokenRecord, command, identity_command,
 };
 use skep_placement::ids::{GroupId, Stamp};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::AccountProof;
 use crate::auth::rights::{Action, Authorized, Subject};
 use crate::auth::ticket::{self, Ticket};
 use crate::auth::token;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::people::identity::record_id;
 use crate::service::sign_in::sessions::{NewToken, expiry};
 use crate::service::{Service, command_of, id_bytes};

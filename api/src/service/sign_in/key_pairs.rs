@@ -7,6 +7,8 @@ use bytes::Bytes;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
+use skep_ports::secret::Secret;
 use zeroize::Zeroizing;
 
 use super::sessions::{NewToken, TokenRequest};
@@ -14,9 +16,7 @@ use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeAccount, Cluster, Subject,
 };
 use crate::auth::token;
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::Service;
 
 pub(crate) const PURPOSE: &str = "secret of an S3 key";

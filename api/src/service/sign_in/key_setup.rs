@@ -9,15 +9,15 @@ use std::fmt::Display;
 
 use skep_metadata::wire::meta::v1::TokenRecord;
 use skep_placement::ids::{RecordId, Stamp};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::sessions::{NewToken, TokenRequest};
 use crate::app::{App, Caller};
 use crate::auth::authenticator::looks_like_token;
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::auth::token::access_key_hash;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::objects::buckets;
 use crate::service::objects::key_folder::KeyFolder;
 use crate::service::people::identity::{by_login, record_id};

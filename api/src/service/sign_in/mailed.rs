@@ -9,17 +9,17 @@ use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{
     MailSettings, QueueMails, TicketDetails, TokenKind, TokenRecord, UserRecord,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::AccountProof;
 use crate::app::Caller;
 use crate::auth::authenticator::Authenticator;
 use crate::auth::password::Passwords;
 use crate::auth::ticket::Ticket;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::account::run_blocking;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::mail::{Mail, language_for, sender_name, settings_of};
 use crate::service::people::{Viewer, directory, help_desk};
 use crate::service::{Service, id_bytes};

@@ -8,16 +8,16 @@ use skep_metadata::state::rights::Identity;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{Actor, EndSessions, TicketDetails, TokenKind};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use super::issue::sign_in_command;
 use super::{AccountProof, id_token};
 use crate::auth::oauth::{WEB_CLIENT, verifier_fits};
 use crate::auth::ticket::{self, Lineage, Ticket};
 use crate::auth::{steps, token};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::people::identity::record_id;
 use crate::service::sign_in::sessions::NewToken;
 use crate::service::system_turns::CommandLane;

@@ -9,9 +9,8 @@ use ring::rsa::{KeyPair, KeyPairComponents, PublicKeyComponents};
 use rsa::rand_core::{TryCryptoRng, TryRng, utils};
 use rsa::traits::{PrivateKeyParts, PublicKeyParts};
 use rsa::{BoxedUint, PrivateKey};
+use skep_ports::Random;
 use zeroize::Zeroizing;
-
-use crate::ports::Random;
 
 const MODULUS_BITS: usize = 2048;
 

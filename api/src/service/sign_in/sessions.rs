@@ -11,16 +11,16 @@ use skep_metadata::wire::meta::v1::{
     command, identity_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId, Stamp};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 
 use crate::auth::authenticator::{SignedIn, check_issuers, wants_extension};
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeAccount, Cluster, Subject,
 };
 use crate::auth::{steps, token};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 use crate::service::people::identity::record_id;
 use crate::service::system_turns::CommandLane;
 use crate::service::{Service, command_of, id_bytes};

@@ -5,9 +5,10 @@
 use std::fmt;
 use std::str::FromStr;
 
+use skep_ports::error_code::Failure;
+
 use super::SyncFolder;
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::request::quirks::Quirk;
 use crate::service::paths::by_id::by_prefix::place_of_prefix;
 use crate::service::paths::by_id::preference::Preference;

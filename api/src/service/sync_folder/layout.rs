@@ -19,6 +19,8 @@ use skep_metadata::wire::meta::v1::{
     TokenKind, WorkspaceRecord, WorkspaceScope, answer, identity_command, query,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::home_name;
 use utoipa::ToSchema;
 
 use super::is_home;
@@ -26,9 +28,7 @@ use super::names::{TopNames, is_same, named, split_instant, stem};
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Account, Authorized, ChangeAccount};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::home_name;
 use crate::service::desktops::workspaces::mark_overlaps;
 use crate::service::id_bytes;
 use crate::service::people::identity::{by_login, record_id};

@@ -7,11 +7,11 @@ use skep_metadata::wire::meta::v1::{
     WorkspaceRecord, WorkspaceRoot, command, tree_command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::errors::ProposeError;
 
 use super::{WorkspaceChange, admin_workspace_named};
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::lookup::datasource_named;

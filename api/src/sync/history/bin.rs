@@ -5,12 +5,12 @@
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use skep_metadata::wire::meta::v1::Entry;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::HistoryRequest;
 use crate::auth::rights::{WriteTree, if_allowed};
 use crate::dav::propfind::history::{Deletion, HistoryItem, HistoryListing};
 use crate::dav::transfer::marked_as_skipping;
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions;
 use crate::request::app_call::HistoryCall;
 use crate::service::files::listing::ListRequest;

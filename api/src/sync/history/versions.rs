@@ -4,11 +4,11 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use skep_metadata::state::rights::bits;
 use skep_placement::ids::{EntryId, VersionId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::HistoryRequest;
 use crate::app::Caller;
 use crate::dav::propfind::history::{HistoryItem, HistoryListing};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::{for_change, version_id};
 use crate::exchange::wire::seconds;
 use crate::limits;

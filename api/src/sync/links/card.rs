@@ -4,11 +4,11 @@ use serde_json::{Value, json};
 use skep_metadata::state::rights::bits;
 use skep_placement::chunk::hash;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use time::{Date, OffsetDateTime};
 
 use super::{MAY_CREATE, MAY_READ, PUBLIC_LINK, SAME_PASSWORD};
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::exchange::media_type::guessed;
 use crate::exchange::wire::seconds;
 use crate::service::files::tree::is_folder;

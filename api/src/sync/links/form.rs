@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value};
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::secret::Secret;
 use time::Date;
 use time::macros::format_description;
 
 use super::card::day_of;
 use super::{MAY_CREATE, MAY_READ, PUBLIC_LINK, SAME_PASSWORD};
-use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::check_value_count;
 use crate::request::field_names::{is_empty, unknown_field};
-use crate::secret::Secret;
 use crate::service::sharing::check_texts;
 use crate::service::sharing::links::{LinkPassword, LinkRequest};
 

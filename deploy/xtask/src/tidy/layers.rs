@@ -9,16 +9,13 @@ const LAYERS: [&[&str]; 6] = [
     &[
         "byte_cache",
         "converter",
-        "error_code",
         "limits",
         "metrics",
         "node_port",
         "outside_http",
         "outside_tls",
-        "ports",
         "qr",
         "request",
-        "secret",
     ],
     &["app", "auth", "search", "service"],
     &[
@@ -134,7 +131,7 @@ mod tests {
         for (path, text) in [
             ("dav/put.rs", "use crate::rest::node;"),
             ("app.rs", "fn f() { crate::server::routes() }"),
-            ("ports.rs", "use crate::{\n    limits::{A, B},\n    app::App,\n};"),
+            ("node_port.rs", "use crate::{\n    limits::{A, B},\n    app::App,\n};"),
             ("exchange/wire.rs", "use super::super::dav;"),
             ("app.rs", "mod tests { use super::super::rest; }"),
             ("app.rs", "use crate::health;"),

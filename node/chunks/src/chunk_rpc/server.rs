@@ -78,11 +78,7 @@ impl LocalDevices {
 
     /// Stops serving a device and returns its store. If a reason is given, the device is reported
     /// as failed.
-    pub fn take(
-        &self,
-        device: DeviceId,
-        failure: Option<String>,
-    ) -> Option<Arc<DeviceStore>> {
+    pub fn take(&self, device: DeviceId, failure: Option<String>) -> Option<Arc<DeviceStore>> {
         let mut table = self.table_mut();
         table.failed.remove(&device);
         table.opening.remove(&device);

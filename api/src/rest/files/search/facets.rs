@@ -10,10 +10,10 @@ use serde::Serialize;
 use skep_metadata::state::people::label_of;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::search::{limits, tags_of};
 use crate::service::files::tree::is_folder;
 use crate::service::paths::place::Place;

@@ -7,9 +7,9 @@ use s3s::S3ErrorCode as Code;
 use s3s::dto::{ChecksumType, CompleteMultipartUploadOutput, CompletedPart, ETag};
 use skep_metadata::wire::meta::v1::VersionProperties;
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::ErrorCode;
 
 use super::{algorithm_of, find, part_name, upload_id};
-use crate::error_code::ErrorCode;
 use crate::exchange::site::url_of;
 use crate::limits::S3_PART_BYTES_MIN;
 use crate::s3::body::RequestBody;

@@ -16,8 +16,8 @@ use skep_metadata::wire::meta::v1::{
     StatQuery, answer, query,
 };
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::Failure;
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;

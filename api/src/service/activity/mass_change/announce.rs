@@ -8,8 +8,8 @@ use skep_metadata::wire::meta::v1::{
     CredentialKind, InboxQuery, NoticeRecord, PutNotices, UserRecord, people_command, people_query,
 };
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::account::run_blocking;
 use crate::service::Service;

@@ -10,13 +10,13 @@ use skep_metadata::wire::meta::v1::{
     ContentQuery, JoinedParts, PartRecord, PutFile, Query, answer, new_content, query,
 };
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::Failure;
+use skep_ports::{BodyError, ByteStream, ReadRequest};
 
 use super::{Multipart, abort};
 use crate::app::Caller;
 use crate::auth::rights::WriteContent;
-use crate::error_code::Failure;
 use crate::limits;
-use crate::ports::{BodyError, ByteStream, ReadRequest};
 use crate::service::Service;
 use crate::service::content::extras::PutExtras;
 use crate::service::content::upload_pin::UploadPin;

@@ -7,8 +7,8 @@ use ring::digest::{Context, SHA256, digest};
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::Precondition;
 use skep_placement::chunk::PartHasher;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::content::upload_pin::UploadPin;
 

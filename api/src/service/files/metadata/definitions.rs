@@ -9,10 +9,10 @@ use skep_metadata::wire::meta::v1::workspace_command::What;
 use skep_metadata::wire::meta::v1::{
     ChangeNamespaces, DeleteNamespace, NamespaceRecord, PutNamespace, ResourcePolicy,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::value::Definition;
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::revision::{check_revision, check_save};
 use crate::service::{Service, is_outdated};

@@ -8,10 +8,10 @@ use skep_metadata::wire::meta::v1::{
     Answer, Entry, EntryKind, EntryPath, Layer, LocateAnswer, LocateManyQuery, Reach, answer, query,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
-use crate::error_code::Failure;
 use crate::search::{HiddenSubtrees, SearchHit, SearchScope, SearchTerms, SubtreeKey};
 use crate::service::files::tree::entry_id;
 use crate::service::paths::place::{Place, RECYCLE_BIN};

@@ -6,11 +6,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use skep_metadata::wire::meta::v1::Entry;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::SearchOutcome;
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree, if_allowed};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::search::SearchTerms;
 use crate::service::collected_size::CollectedSize;

@@ -1,9 +1,9 @@
 //! Lets the followers that one change has woken share their queries, if their rights are equal.
 
 use skep_metadata::wire::meta::v1::ChangesPage;
+use skep_ports::error_code::Failure;
 
 use super::{FeedPosition, Follower};
-use crate::error_code::Failure;
 use crate::metrics;
 use crate::service::group_watch::{FeedView, PageRequest};
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use skep_metadata::wire::meta::v1::{LocateManyQuery, answer, query};
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::Failure;
 use tokio::time::{Instant, timeout_at};
 
 use super::{FeedPosition, Follower};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::group_watch::{GroupWatch, LocatedRoot, RootNews};
 

@@ -4,9 +4,9 @@ use bytes::Bytes;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::RestoreSettings;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::objects::buckets;
 use crate::service::paths::place::Place;
 

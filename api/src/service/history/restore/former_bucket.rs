@@ -7,11 +7,11 @@
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{WorkspaceRecord, WorkspaceRoot, WorkspaceScope};
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{RestorePoint, RestoreSettings, Restored};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::Authorized;
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::objects::buckets;
 use crate::service::objects::folders::{self, BucketFolder};

@@ -11,12 +11,12 @@ use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Entry, EntryPath, LocateQuery, StatQuery, answer, query};
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 
 use super::consent::needs_consent;
 use super::plan::nothing_to_restore;
 use super::{RestorePoint, RestoreSettings};
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::Failure;
 use crate::service::Service;
 use crate::service::paths::all_homes;
 use crate::service::paths::place::Place;

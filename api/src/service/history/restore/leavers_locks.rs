@@ -4,9 +4,9 @@ use skep_metadata::wire::meta::v1::{
     EntryPath, HeldLock, LockKind, LocksQuery, RemoveLock, TreeCommand, answer, command, query,
     tree_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::paths::place::Place;

@@ -4,12 +4,12 @@
 
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::former_bucket::BucketFinder;
 use super::former_home::{FormerPlace, HomeFinder, PreparedRestore};
 use super::{RestorePoint, RestoreSettings, Restored, leavers_locks, unrestored};
 use crate::auth::rights::{Administer, Authorized, Cluster, Subject, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;

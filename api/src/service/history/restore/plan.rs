@@ -7,10 +7,10 @@ use skep_metadata::wire::meta::v1::{
     BatchStep, DeleteEntry, EntryPath, HoldsStill, Precondition, RestorePlan, RestoreQuery,
     RestoreStep, ReturnEntry, answer, query,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{RestoreSettings, Restored, consent};
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::files::tree::absent_or_fault;

@@ -11,8 +11,8 @@ use skep_metadata::wire::meta::v1::{
     ChangeRecord, ChangesPage, ChangesQuery, ContainedQuery, EntryKind, answer, query,
 };
 use skep_placement::ids::DatasourceId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::jobs::transfer::duplicates::by_id;
 use crate::service::jobs::unrestricted::Unrestricted;

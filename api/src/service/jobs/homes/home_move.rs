@@ -13,14 +13,14 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{EntryPath, WorkspaceRecord, WorkspaceRoot, WorkspaceScope};
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::home_name;
 use tokio::time::Instant;
 
 use super::home_route::spread_home;
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Action, Authorized};
-use crate::error_code::{ErrorCode, Failure};
-use crate::ports::home_name;
 use crate::service::id_bytes;
 use crate::service::jobs::unrestricted::Unrestricted;
 use crate::service::jobs::{

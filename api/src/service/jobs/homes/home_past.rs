@@ -6,9 +6,9 @@
 use serde::{Deserialize, Serialize};
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::Failure;
 
 use crate::auth::rights::{Administer, Authorized, Cluster, ReadContent, WriteTree};
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::history::restore::RestorePoint;

@@ -17,13 +17,13 @@ use skep_metadata::wire::meta::v1::{
     MoveEntry, OpenHidden, RejectionCode, TreeCommand, command, part_command, tree_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::home_name;
 use skep_raft::errors::ProposeError;
 use tokio::time::Instant;
 
 use super::freed_paths::FreedPaths;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::home_name;
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::transfer::duplicates::by_id;

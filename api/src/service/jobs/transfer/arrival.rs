@@ -16,11 +16,11 @@ use skep_metadata::wire::meta::v1::{
     answer, command, query, tree_command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId};
+use skep_ports::error_code::Failure;
 
 use super::duplicates::by_id;
 use super::remove_source::hidden_source_path;
 use super::staged_copy::staged_root;
-use crate::error_code::Failure;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::unrestricted::Unrestricted;
 use crate::service::jobs::worker::cluster_context;

@@ -14,10 +14,10 @@ use skep_metadata::wire::meta::v1::{
     answer, batch_step, query, tree_command,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::duplicates::by_id;
 use super::endpoints::TransferEndpoints;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::steps::step;

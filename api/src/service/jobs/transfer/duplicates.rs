@@ -8,11 +8,11 @@ use skep_metadata::wire::meta::v1::{
     DiffQuery, Entry, EntryPath, JobRecord, LocateQuery, MoveEntry, answer, query, tree_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::endpoints::TransferEndpoints;
 use super::remove_source::hidden_source_path;
 use super::staged_copy::staged_root;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::homes::home_route::spread_home;

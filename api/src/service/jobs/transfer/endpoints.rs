@@ -7,10 +7,10 @@ use skep_metadata::wire::meta::v1::{
     batch_step, query, tree_command,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::content::may_hold;
 use crate::service::files::transfer::{check_copy, check_move};
 use crate::service::files::tree::absent_or_fault;

@@ -11,10 +11,10 @@ use skep_metadata::wire::meta::v1::{
     AttachmentsQuery, BatchStep, Entry, HoldsStill, TreeBatch, attachment, batch_step, tree_command,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
 use super::endpoints::TransferEndpoints;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::saves;
 use crate::service::files::tree::entry_id;
 use crate::service::id_bytes;

@@ -5,12 +5,12 @@
 use skep_admission::out_of_line;
 use skep_metadata::wire::meta::v1::{Entry, MoveEntry, tree_command};
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::duplicates::{self, by_id};
 use super::endpoints::TransferEndpoints;
 use super::remove_source::{SourceRemoval, remove_source, source_changed};
 use super::staged_copy::StagedCopy;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::steps::step;

@@ -5,8 +5,9 @@
 
 use std::sync::Arc;
 
+use skep_ports::error_code::Failure;
+
 use crate::auth::rights::{Action, Authorized, WriteTree};
-use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::files::tree::{StatRequest, entry_id};

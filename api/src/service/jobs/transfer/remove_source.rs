@@ -16,10 +16,10 @@ use skep_metadata::wire::meta::v1::{
     tree_command,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::endpoints::TransferEndpoints;
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;

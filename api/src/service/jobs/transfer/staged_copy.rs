@@ -20,10 +20,10 @@ use skep_metadata::wire::meta::v1::{
     StatQuery, UseVersion, WalkEntry, query, tree_command,
 };
 use skep_placement::ids::{EntryId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::endpoints::TransferEndpoints;
 use super::{carried_notes, switch_over};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::Service;
 use crate::service::files::tree::{entry_id, is_folder};

@@ -11,9 +11,9 @@ use skep_metadata::store::StateError;
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{JobRecord, JobState};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 use tokio::time::{Instant, sleep};
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::job_id;

@@ -13,6 +13,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::endpoints::TransferEndpoints;
 use super::inheritance;
@@ -20,7 +21,6 @@ use super::move_across::move_across;
 use super::staged_copy::StagedCopy;
 use super::work::ItemProgress;
 use crate::auth::rights::{Authorized, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::quirks::Quirk;
 use crate::service::files::tree::{StatRequest, check_same_entry, entry_id, is_folder};

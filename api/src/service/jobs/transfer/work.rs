@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::StreamExt;
 use skep_metadata::wire::meta::v1::FolderSums;
-
-use crate::ports::ByteStream;
+use skep_ports::ByteStream;
 
 /// The fixed cost of an entry, so that many small files also count as much work.
 const ENTRY_BYTES: u64 = 64 << 10;

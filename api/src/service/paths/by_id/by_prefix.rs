@@ -8,10 +8,10 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use skep_metadata::wire::meta::v1::{Entry, LocateAnswer, answer, query};
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::Failure;
 
 use super::{Preference, VisibleRoot, best, roots};
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::paths::place::Place;
 

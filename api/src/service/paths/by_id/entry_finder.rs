@@ -4,11 +4,11 @@
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{Entry, PastPeriods, answer, query};
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_ports::error_code::Failure;
 
 use super::{VisibleRoot, below_root, place_of_uuid, roots};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, if_allowed};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::files::tree::StatRequest;
 use crate::service::paths::place::Place;

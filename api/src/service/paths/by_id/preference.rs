@@ -3,10 +3,10 @@
 //! Invariant: a preference only chooses among readable places, and gives no right.
 
 use skep_metadata::state::rights::bits;
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree, if_allowed};
-use crate::error_code::Failure;
 use crate::service::files::tree::StatRequest;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;

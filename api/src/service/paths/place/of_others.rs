@@ -3,11 +3,11 @@
 use bytes::Bytes;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
+use skep_ports::home_name;
 
 use super::{Place, by_id};
 use crate::auth::authenticator::SignedIn;
-use crate::error_code::Failure;
-use crate::ports::home_name;
 use crate::service::paths::user_path::UserPath;
 
 impl Place {

@@ -9,10 +9,10 @@ use skep_metadata::state::lineage;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{DatasourceRecord, WorkspaceRoot};
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{Place, has_named_roots};
 use crate::auth::authenticator::SignedIn;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::paths::user_path::UserPath;
 
 /// The way from a place to its Raft group.

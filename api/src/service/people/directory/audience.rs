@@ -7,8 +7,8 @@ use skep_metadata::state::people::{ROOT_GROUP, RoleHolder};
 use skep_metadata::state::resource_policy::{Subjects, Visibility};
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
-use crate::error_code::Failure;
 use crate::service::people::identity::record_id;
 
 /// Some of the viewers who are kept apart.

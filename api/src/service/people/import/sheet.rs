@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use futures_util::stream;
+use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::converter::ConverterTask;
-use crate::error_code::Failure;
 use crate::service::people::malformed;
 
 /// The first visible sheet with content.

@@ -5,10 +5,10 @@ use skep_metadata::wire::meta::v1::{
     Actor, HandOver, HeirHome, WorkspaceCommand, command, workspace_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
+use skep_ports::error_code::Failure;
 
 use super::fates::{Parties, left_open};
 use super::{home_of, in_part, overtaken, public_buckets};
-use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::jobs::HomeMove;

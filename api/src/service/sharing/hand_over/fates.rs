@@ -13,9 +13,9 @@ use skep_metadata::wire::meta::v1::{
     WorkspaceRecord, WorkspaceRoot, answer, query,
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_ports::error_code::Failure;
 
 use super::{ask, home_of, in_part, public_buckets};
-use crate::error_code::Failure;
 use crate::service::Service;
 use crate::service::people::identity::record_id;
 use crate::service::sharing::roots::entry_of;

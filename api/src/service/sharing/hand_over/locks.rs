@@ -7,10 +7,10 @@ use skep_metadata::wire::meta::v1::{
     EntryPath, HandOver, HeldLock, LockKind, LocksPage, LocksQuery, RemoveLock, UserRecord,
     WorkspaceRoot, answer, query, tree_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{ask, change_tree, home_path};
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::people::identity::record_id;
 
 /// Returns a page of the locks to break in a user's home. Fails if somebody else holds one.

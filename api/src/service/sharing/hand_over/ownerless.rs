@@ -9,6 +9,7 @@ use skep_metadata::wire::meta::v1::{
     HandOver, StatQuery, UserRecord, WorkspaceRoot, answer, query,
 };
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::fates::{Judged, strayed_of_heir};
 use super::{
@@ -16,7 +17,6 @@ use super::{
     locks, move_home, refuse_frozen_homes, roots_of_homes,
 };
 use crate::app::Caller;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::people::identity::by_login;
 

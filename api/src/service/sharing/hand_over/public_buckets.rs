@@ -3,8 +3,7 @@
 use bytes::Bytes;
 use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{LinkRecord, WorkspaceRecord, WorkspaceScope};
-
-use crate::error_code::Failure;
+use skep_ports::error_code::Failure;
 
 /// Returns a link to the root of each bucket that the user has published. It is never stored.
 pub(super) fn as_links(view: &SystemView, user: &[u8]) -> Result<Vec<WorkspaceRecord>, Failure> {

@@ -8,11 +8,11 @@ use skep_metadata::wire::meta::v1::{
     EntryPath, LocateAnswer, LocateManyQuery, Query, WorkspaceRoot, answer, query,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
+use skep_ports::error_code::Failure;
 
 use super::ShareRow;
 use super::selection::FoundShare;
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::audit::OversightProof;
 use crate::service::paths::place::has_named_roots;

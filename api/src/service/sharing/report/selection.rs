@@ -10,10 +10,10 @@ use skep_metadata::state::rights::bits;
 use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{WorkspaceRecord, WorkspaceScope};
 use skep_placement::ids::RecordId;
+use skep_ports::error_code::Failure;
 
 use super::{ReportCursor, ShareFilter, ShareKind, ShareRow};
 use crate::app::Caller;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::objects::public;
 use crate::service::people::identity::record_id;

@@ -8,9 +8,9 @@ use skep_metadata::wire::meta::v1::{
     CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, Entry, EntryKind, Precondition,
     SetTimes, answer, query, tree_command,
 };
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::StagedCopy;
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::files::tree::{absent_or_fault, entry_id};
 use crate::service::id_bytes;

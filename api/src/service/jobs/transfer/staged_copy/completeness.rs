@@ -7,9 +7,9 @@
 
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{Entry, WalkEntry};
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::StagedCopy;
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::jobs::position::JobPosition;
 
 impl StagedCopy<'_> {

@@ -10,14 +10,14 @@ use skep_metadata::wire::meta::v1::{
     answer, query,
 };
 use skep_placement::ids::VersionId;
+use skep_ports::error_code::{ErrorCode, Failure};
+use skep_ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
 use tokio::time::Instant;
 
 use super::StagedCopy;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
 use crate::service::Service;
 use crate::service::content::unrestored;
 use crate::service::content::verdict::verdict_for_copy;

@@ -11,9 +11,9 @@ use skep_metadata::wire::meta::v1::{
     Entry, EntryPath, FoundMeta, MetaQuery, SetMeta, StatQuery, WalkQuery, answer, query,
     tree_command,
 };
+use skep_ports::error_code::Failure;
 
 use super::StagedCopy;
-use crate::error_code::Failure;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::id_bytes;
 use crate::service::jobs::steps::step;

@@ -11,10 +11,10 @@ use skep_metadata::wire::meta::v1::{
     StatQuery, TreeBatch, answer, batch_step, query, tree_command,
 };
 use skep_placement::ids::EntryId;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::{StagedCopy, staged_path};
 use crate::auth::rights::{Authorized, Subject, WriteTree};
-use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::{entry_id, is_folder};
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;

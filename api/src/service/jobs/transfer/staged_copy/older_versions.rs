@@ -9,10 +9,10 @@ use skep_metadata::wire::meta::v1::{
     Attachments, CarriedVersion, ContentQuery, Entry, EntryPath, VersionPage, VersionRecord,
     VersionsQuery, answer, query,
 };
+use skep_ports::error_code::Failure;
 
 use super::StagedCopy;
 use super::content::is_committed;
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::jobs::transfer::duplicates::by_id;
 use crate::service::jobs::unrestricted::Unrestricted;

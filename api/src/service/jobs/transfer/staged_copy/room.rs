@@ -5,9 +5,9 @@
 //! history expires.
 
 use skep_metadata::wire::meta::v1::{Entry, WalkEntry};
+use skep_ports::error_code::Failure;
 
 use super::StagedCopy;
-use crate::error_code::Failure;
 use crate::service::content::quota::Growth;
 use crate::service::files::tree::is_folder;
 
