@@ -41,11 +41,11 @@ pub(crate) async fn body(mut answer: Response, limit: usize) -> reqwest::Result<
 }
 
 /// Returns the innermost cause, because the outer ones say only that a request failed.
-pub(crate) fn innermost(mut error: &dyn Error) -> String {
+pub(crate) fn innermost<'a>(mut error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
     while let Some(source) = error.source() {
         error = source;
     }
-    error.to_string()
+    error
 }
 
 pub(crate) fn is_loopback(url: &str) -> bool {

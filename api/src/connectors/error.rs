@@ -104,8 +104,9 @@ impl ConnectorError {
 }
 
 /// Returns the innermost cause, which is the only specific one, with advice for the common ones.
-fn explained(error: &dyn Error) -> String {
-    let text = innermost(error);
+fn explained(error: &(dyn Error + 'static)) -> String {
+    let error = innermost(error);
+    let text = error.to_string();
     if text.contains("UnknownIssuer") || text.contains("CaUsedAsEndEntity") {
         "its certificate is not trusted; add it, or that of its authority".to_owned()
     } else if text.contains("unsupported extended operation") {

@@ -88,12 +88,12 @@ pub(crate) async fn create_key_pair(request: RestRequest) -> RestResult {
     post, path = "/a/auth/token/impersonate", tag = "tokens", request_body = PersonalTokenRequest,
     responses((status = 200, body = PersonalTokenResponse), (status = 403, body = RestError))
 )]
-pub(crate) async fn impersonate(app: State<App>, request: RestRequest) -> RestResult {
+pub(crate) async fn impersonate(request: RestRequest) -> RestResult {
     let _may_administer = request.caller().await?.administer()?;
     if request.exact_json::<PersonalTokenRequest>()?.user_login.is_empty() {
         return Err(Failure::new(ErrorCode::BadRequest, "UserLogin: name a user").into());
     }
-    create(app, request).await
+    create(request).await
 }
 
 /// Lists personal access tokens without their secrets, which the server does not store.

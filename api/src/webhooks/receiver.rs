@@ -100,6 +100,6 @@ pub(super) fn checked_url(text: &str) -> Result<String, Failure> {
     })
 }
 
-fn unanswered(error: &dyn std::error::Error) -> WebhookFault {
+fn unanswered(error: &(dyn std::error::Error + 'static)) -> WebhookFault {
     WebhookFault::Unanswered(error_line(&outside_http::innermost(error)))
 }

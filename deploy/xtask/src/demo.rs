@@ -39,6 +39,9 @@ const LESS_WORK: &[&str] = &[
     "profile.dev.package.skep-metadata.incremental=false",
     "profile.dev.package.skep-raft.incremental=false",
     "profile.dev.package.skep-api.incremental=false",
+    "profile.dev.package.skep-devices.incremental=false",
+    "profile.dev.package.skep-chunks.incremental=false",
+    "profile.dev.package.skep-cluster.incremental=false",
     "profile.dev.package.skep.incremental=false",
 ];
 

@@ -77,12 +77,12 @@ impl DeviceHealth {
     }
 
     /// Returns true if a device has failed on a node that answers. It may still serve reads.
-    pub(crate) fn is_unwritable(&self, device: DeviceId) -> bool {
+    pub fn is_unwritable(&self, device: DeviceId) -> bool {
         self.state().unwritable.contains(&device)
     }
 
     /// Returns true if a device's node answers, and is making progress in opening it.
-    pub(crate) fn is_opening(&self, device: DeviceId) -> bool {
+    pub fn is_opening(&self, device: DeviceId) -> bool {
         let state = self.state();
         state.unwritable.contains(&device)
             && state.usage.get(&device).is_some_and(|usage| usage.opening_percent.is_some())
@@ -189,7 +189,7 @@ impl DeviceHealth {
     }
 
     /// Pings a node and records the state of its devices. Returns true if it has answered.
-    pub(crate) async fn ping(
+    pub async fn ping(
         &self,
         node: NodeId,
         map: &ClusterMap,

@@ -63,13 +63,13 @@ const ADDRESSES_MAX: usize = 8;
 #[derive(Clone)]
 pub struct ClusterActions {
     pub(crate) node: NodeId,
-    pub(crate) cluster: ClusterId,
+    pub cluster: ClusterId,
     pub(crate) maps: ClusterMaps,
     pub(crate) transport: Arc<dyn ShardTransport>,
-    pub(crate) metadata: Metadata,
+    pub metadata: Metadata,
     pub(crate) health: DeviceHealth,
     pub(crate) peers: NodePeers,
-    pub(crate) disks: Arc<Disks>,
+    pub disks: Arc<Disks>,
     pub(crate) searches: Arc<chunk_search::PausedSearches>,
 }
 
@@ -81,7 +81,7 @@ impl fmt::Debug for ClusterActions {
 
 impl ClusterActions {
     /// Checks an action and returns its command.
-    pub(crate) async fn prepare(
+    pub async fn prepare(
         &self,
         view: &SystemView,
         action: ClusterAction,
@@ -148,7 +148,7 @@ impl ClusterActions {
     }
 
     /// Checks the replacement of a dead node and returns its command.
-    pub(crate) async fn prepare_replacement(
+    pub async fn prepare_replacement(
         &self,
         view: &SystemView,
         replacement: NodeReplacement,
@@ -160,7 +160,7 @@ impl ClusterActions {
     }
 
     /// Proposes a command on behalf of the cluster itself, not of a user.
-    pub(crate) async fn propose(&self, what: What) -> Result<(), Failure> {
+    pub async fn propose(&self, what: What) -> Result<(), Failure> {
         let what = meta::command::What::Cluster(meta::ClusterCommand { what: Some(what) });
         let command = meta::Command { what: Some(what), ..meta::Command::default() };
         self.metadata.propose(GroupId::SYSTEM, command, Instant::now() + DEADLINE).await?;
@@ -168,7 +168,7 @@ impl ClusterActions {
     }
 
     /// Generates a join token, and returns it with the command that makes it valid.
-    pub(crate) fn join_token(
+    pub fn join_token(
         &self,
         view: &SystemView,
         lifetime_seconds: u64,
@@ -198,7 +198,7 @@ impl ClusterActions {
     }
 
     /// Returns the command that creates a datasource. The profile `auto` follows the cluster size.
-    pub(crate) fn create_datasource(&self, new: NewDatasource) -> Result<What, Failure> {
+    pub fn create_datasource(&self, new: NewDatasource) -> Result<What, Failure> {
         let profile = if new.profile.is_empty() { "auto" } else { &new.profile };
         Ok(What::CreateDatasource(meta::CreateDatasource {
             name: new.name,

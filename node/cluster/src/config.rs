@@ -174,12 +174,12 @@ impl MemoryConfig {
     }
 
     /// Returns the memory for large batches.
-    pub(crate) fn batches_bytes(&self) -> usize {
+    pub fn batches_bytes(&self) -> usize {
         usize::try_from(self.budget_bytes * 2).unwrap_or(usize::MAX)
     }
 
     /// Returns the free memory that the allocators may keep for reuse.
-    pub(crate) fn kept_bytes(&self) -> usize {
+    pub fn kept_bytes(&self) -> usize {
         usize::try_from(self.budget_bytes / 3 * 4).unwrap_or(usize::MAX)
     }
 

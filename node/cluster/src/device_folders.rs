@@ -210,7 +210,7 @@ impl DeviceFolders {
     }
 
     /// Records that a folder is used without being configured.
-    pub(crate) fn set_added(&mut self, path: &Path) -> Result<(), DeviceFoldersError> {
+    pub fn set_added(&mut self, path: &Path) -> Result<(), DeviceFoldersError> {
         self.change(path, |folder| folder.added = true)
     }
 

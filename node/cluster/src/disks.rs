@@ -53,17 +53,17 @@ pub struct Disks {
     config: Config,
     identity: StoredIdentity,
     /// The key of the node's files, or `None` if they are plain.
-    pub(crate) key: Option<DiskKey>,
+    pub key: Option<DiskKey>,
     metadata: Metadata,
     list: Mutex<DeviceFolders>,
     indexes: Arc<RocksIndexes>,
     events: mpsc::Sender<DeviceEvent>,
-    pub(crate) report: tokio::sync::watch::Sender<FolderReport>,
+    pub report: tokio::sync::watch::Sender<FolderReport>,
 }
 
 impl Disks {
     /// Loads the list of folders, and adds those that are new in the configuration.
-    pub(crate) fn load(
+    pub fn load(
         config: Config,
         identity: StoredIdentity,
         key: Option<DiskKey>,
@@ -93,7 +93,7 @@ impl Disks {
     }
 
     /// Runs `work` on a thread that may block.
-    pub(crate) async fn run<T: Send + 'static>(
+    pub async fn run<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> T {
@@ -102,23 +102,23 @@ impl Disks {
         done.expect("work on folders returns its errors instead of panicking")
     }
 
-    pub(crate) fn list(&self) -> MutexGuard<'_, DeviceFolders> {
+    pub fn list(&self) -> MutexGuard<'_, DeviceFolders> {
         self.list.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the folders that are configured or were added by a command.
-    pub(crate) fn folders(&self) -> Vec<DeviceFolder> {
+    pub fn folders(&self) -> Vec<DeviceFolder> {
         self.list().in_use(&self.config.devices)
     }
 
     /// Returns a folder's section of the configuration, or the defaults.
-    pub(crate) fn settings(&self, path: &Path) -> DeviceConfig {
+    pub fn settings(&self, path: &Path) -> DeviceConfig {
         let found = self.config.devices.iter().find(|device| device.path == path);
         found.cloned().unwrap_or_else(|| DeviceConfig { path: path.to_owned(), weight: None })
     }
 
     /// Opens a registered folder, and initialises it if it is new.
-    pub(crate) fn open(
+    pub fn open(
         &self,
         entry: &DeviceFolder,
         device: DeviceId,
@@ -216,7 +216,7 @@ impl Disks {
     }
 
     /// Returns true if the cluster has retired the device id that this folder had.
-    pub(crate) fn is_lost(&self, entry: &DeviceFolder) -> bool {
+    pub fn is_lost(&self, entry: &DeviceFolder) -> bool {
         let record = entry.device().and_then(|id| self.metadata.system_stale().device(id).ok()?);
         record.is_some_and(|record| record.state() == DeviceState::Lost)
     }

@@ -31,16 +31,16 @@ pub enum AtRest {
 }
 
 impl AtRest {
-    pub(crate) fn encrypted_if(is_encrypted: bool) -> Self {
+    pub fn encrypted_if(is_encrypted: bool) -> Self {
         if is_encrypted { Self::Encrypted } else { Self::Plain }
     }
 
     /// Reads the choice from a data folder.
-    pub(crate) fn of(data_folder: &Path) -> Result<Self, IdentityError> {
+    pub fn of(data_folder: &Path) -> Result<Self, IdentityError> {
         Ok(Self::encrypted_if(read_key_fingerprint(data_folder)?.is_some()))
     }
 
-    pub(crate) fn key(self, master: &MasterKey) -> Option<DiskKey> {
+    pub fn key(self, master: &MasterKey) -> Option<DiskKey> {
         (self == Self::Encrypted).then(|| master.disk_key())
     }
 }

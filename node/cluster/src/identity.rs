@@ -321,7 +321,7 @@ impl DataFolder {
     }
 
     /// Like [`DataFolder::write`] for a node that has never run, whose files will have this key.
-    pub(crate) fn write_new(
+    pub fn write_new(
         &self,
         identity: StoredIdentity,
         level: Level,

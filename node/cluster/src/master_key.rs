@@ -164,7 +164,7 @@ impl MasterKey {
     }
 
     /// Derives the key of the files of an encrypted cluster.
-    pub(crate) fn disk_key(&self) -> DiskKey {
+    pub fn disk_key(&self) -> DiskKey {
         DiskKey::derive(&self.bytes)
     }
 

@@ -86,18 +86,18 @@ pub enum UpgradeError {
 }
 
 impl Upgrade {
-    pub(crate) fn new(metadata: Metadata, peers: NodePeers, folder: &Arc<DataFolder>) -> Self {
+    pub fn new(metadata: Metadata, peers: NodePeers, folder: &Arc<DataFolder>) -> Self {
         Self { metadata, peers, folder: Arc::new(Mutex::new(Arc::downgrade(folder))) }
     }
 
     /// Names the running nodes that are too old for this one. They may be why it lacks a quorum.
-    pub(crate) async fn old_nodes(&self) -> Vec<String> {
+    pub async fn old_nodes(&self) -> Vec<String> {
         let old = old_peers::running(&self.metadata, &self.peers).await;
         old.into_iter().map(|warning| warning.text).collect()
     }
 
     /// Reads the cluster's level, and asks every member for that of its folder.
-    pub(crate) async fn status(&self) -> Result<UpgradeStatus, UpgradeError> {
+    pub async fn status(&self) -> Result<UpgradeStatus, UpgradeError> {
         let view = self.view().await?;
         let mut members = view.nodes()?;
         members.retain(|node| node.state() != meta::NodeState::Removed);
@@ -110,7 +110,7 @@ impl Upgrade {
     }
 
     /// Keeps the level from rising by itself. `author` is a command that names only the operator.
-    pub(crate) async fn hold(&self, author: &Command) -> Result<UpgradeStatus, UpgradeError> {
+    pub async fn hold(&self, author: &Command) -> Result<UpgradeStatus, UpgradeError> {
         let hold = meta::PauseWorker { worker: HOLD.to_owned(), paused: true };
         self.propose(author, meta::operator_command::What::PauseWorker(hold).into()).await?;
         let status = self.status().await?;
@@ -118,7 +118,7 @@ impl Upgrade {
     }
 
     /// Ends a hold and raises the level, if every member is ready.
-    pub(crate) async fn finish(&self, author: &Command) -> Result<UpgradeStatus, UpgradeError> {
+    pub async fn finish(&self, author: &Command) -> Result<UpgradeStatus, UpgradeError> {
         let status = self.status().await?;
         if !status.obstacles.is_empty() {
             return Err(UpgradeError::NotReady(status.obstacles));
@@ -152,7 +152,7 @@ impl Upgrade {
     ///
     /// # Cancel safety
     /// The folder may still rise, but not after a later call has reported its level.
-    pub(crate) async fn own_folder_level(
+    pub async fn own_folder_level(
         &self,
         raise_to: Option<Level>,
     ) -> Result<Level, UpgradeError> {

@@ -317,7 +317,7 @@ impl DeviceStore {
 
     /// Lists a page of the shards of all placement groups that follow `after`. An empty page marks
     /// the end. This call blocks the thread.
-    pub(crate) fn list_all(&self, after: Option<ShardKey>) -> Result<Vec<ShardHeader>, IndexError> {
+    pub fn list_all(&self, after: Option<ShardKey>) -> Result<Vec<ShardHeader>, IndexError> {
         self.shared.index.list_all(after, limits::LIST_LIMIT_MAX)
     }
 

@@ -91,7 +91,7 @@ struct ShareRowMessage {
     post, path = "/a/skep/share/report", tag = "sharing", request_body = ShareReportRequest,
     responses((status = 200, body = ShareReport), (status = "4XX", body = RestError))
 )]
-pub(super) async fn report_shares(request: RestRequest) -> RestResult {
+pub(crate) async fn report_shares(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let (sent, filter) = parsed(&caller, &request)?;
     let count = match sent.limit {
@@ -111,7 +111,7 @@ pub(super) async fn report_shares(request: RestRequest) -> RestResult {
         (status = "4XX", body = RestError)
     )
 )]
-pub(super) async fn export_shares(request: RestRequest) -> RestResult {
+pub(crate) async fn export_shares(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let (sent, filter) = parsed(&caller, &request)?;
     if !sent.cursor.is_empty() || sent.limit != 0 {

@@ -50,7 +50,7 @@ pub struct ScrubWorker {
 }
 
 impl ScrubWorker {
-    pub(crate) fn new(
+    pub fn new(
         metadata: Metadata,
         maps: ClusterMaps,
         chunks: Chunks,
@@ -61,7 +61,7 @@ impl ScrubWorker {
     }
 
     /// Advances the passes in turn. The future may be dropped at any step.
-    pub(crate) async fn check_shards(mut self) {
+    pub async fn check_shards(mut self) {
         loop {
             let (mut progress, mut under_way, mut has_advanced) = (Progress::default(), 0, false);
             for datasource in self.datasources() {
@@ -89,7 +89,7 @@ impl ScrubWorker {
     }
 
     /// Starts the comparisons of replicas that are due. The future may be dropped at any step.
-    pub(crate) async fn start_comparisons(self) {
+    pub async fn start_comparisons(self) {
         let worker = self.metadata.worker(WorkerName::ReplicaCheck);
         loop {
             sleep(INTERVAL).await;

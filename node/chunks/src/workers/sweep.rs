@@ -100,7 +100,7 @@ impl SweepWorker {
     }
 
     /// Makes the sweeps follow the writes to these devices.
-    pub(crate) fn following(self, local: LocalDevices, health: DeviceHealth) -> Self {
+    pub fn following(self, local: LocalDevices, health: DeviceHealth) -> Self {
         Self { local: Some(local), health, ..self }
     }
 

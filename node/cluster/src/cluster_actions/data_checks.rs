@@ -152,7 +152,7 @@ impl ActionRequest<'_> {
 
 impl ClusterActions {
     /// Returns the counters of a datasource.
-    pub(crate) async fn totals(&self, of: DatasourceId) -> Result<meta::GroupTotals, Failure> {
+    pub async fn totals(&self, of: DatasourceId) -> Result<meta::GroupTotals, Failure> {
         match self.ask(of, query::What::Totals(meta::TotalsQuery {})).await? {
             Some(answer::What::Totals(totals)) => Ok(totals),
             _ => Err(unexpected_answer()),
@@ -209,7 +209,7 @@ impl ClusterActions {
     }
 
     /// Sends a query to a datasource, without restrictions of rights.
-    pub(crate) async fn ask(
+    pub async fn ask(
         &self,
         datasource: DatasourceId,
         what: query::What,

@@ -178,7 +178,7 @@ impl ActionRequest<'_> {
 
 impl ClusterActions {
     /// Asks a node, which may be this one, to offer one of its folders as a device.
-    pub(crate) async fn offer(
+    pub async fn offer(
         &self,
         node: NodeId,
         request: OfferFolderRequest,

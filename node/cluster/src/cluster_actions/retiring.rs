@@ -44,13 +44,13 @@ struct Leaver {
 }
 
 impl RemovalWorker {
-    pub(crate) fn new(actions: ClusterActions) -> Self {
+    pub fn new(actions: ClusterActions) -> Self {
         let worker = actions.metadata.worker(WorkerName::Removal);
         Self { actions, worker, unused_since: BTreeMap::new() }
     }
 
     /// Runs until `stop` is cancelled.
-    pub(crate) async fn run(mut self, stop: CancellationToken) {
+    pub async fn run(mut self, stop: CancellationToken) {
         while stop.run_until_cancelled(sleep(INTERVAL)).await.is_some() {
             if let Some(Err(failure)) = stop.run_until_cancelled(self.round()).await {
                 tracing::info!(%failure, "a removal was not completed; will retry");

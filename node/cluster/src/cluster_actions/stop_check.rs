@@ -12,7 +12,7 @@ use super::data_checks::SurvivalCheck;
 
 impl ClusterActions {
     /// Returns a sentence for each datasource that may have unreadable files without `node`.
-    pub(crate) async fn files_needing(
+    pub async fn files_needing(
         &self,
         view: &SystemView,
         node: NodeId,

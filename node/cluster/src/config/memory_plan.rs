@@ -34,30 +34,30 @@ pub struct MemoryPlan {
 
 impl MemoryPlan {
     /// Returns the plan for the memory that this process had when it first asked.
-    pub(crate) fn of_this_process() -> Self {
+    pub fn of_this_process() -> Self {
         static USABLE_BYTES: LazyLock<Option<u64>> =
             LazyLock::new(|| machine_memory::usable_bytes(Path::new("/")));
         Self { usable_mib: USABLE_BYTES.map_or(GROW_ABOVE_MIB, |bytes| bytes / MIB) }
     }
 
     /// Returns the number of converters that may run at once.
-    pub(crate) fn converters(self) -> usize {
+    pub fn converters(self) -> usize {
         let count = (self.converters_mib() / CONVERTER_MIB_MAX).clamp(1, CONVERTERS_MAX);
         usize::try_from(count).expect("the number is small")
     }
 
     /// Returns the limit on the heap of each converter.
-    pub(crate) fn converter_bytes(self) -> u64 {
+    pub fn converter_bytes(self) -> u64 {
         MIB * self.converters_mib().clamp(CONVERTER_MIB_MIN, CONVERTER_MIB_MAX)
     }
 
     /// Returns true if more memory would make a converter larger.
-    pub(crate) fn has_small_converters(self) -> bool {
+    pub fn has_small_converters(self) -> bool {
         self.converters_mib() < CONVERTER_MIB_MAX
     }
 
     /// Returns a warning with the next step if the node does not fit into the memory.
-    pub(crate) fn shortage(self, memory: &MemoryConfig) -> Option<String> {
+    pub fn shortage(self, memory: &MemoryConfig) -> Option<String> {
         let with_network_buffers = memory.budget_bytes / 2 * 3;
         let caches = memory.block_cache_bytes + memory.index_cache_bytes;
         let sizes_mib = (with_network_buffers + caches + memory.write_buffer_bytes) / MIB;

@@ -29,7 +29,7 @@ pub struct FinishedOpening {
 }
 
 impl DeviceOpenings {
-    pub(crate) fn begin(&mut self, disks: &Arc<Disks>, entry: DeviceFolder, id: DeviceId) {
+    pub fn begin(&mut self, disks: &Arc<Disks>, entry: DeviceFolder, id: DeviceId) {
         let progress = Arc::new(OpenProgress::default());
         let other = self.progress.insert(id, Arc::clone(&progress));
         assert!(other.is_none(), "device {id} is already being opened");
@@ -38,12 +38,12 @@ impl DeviceOpenings {
         self.tasks.spawn_blocking(open);
     }
 
-    pub(crate) fn under_way(&self) -> &BTreeMap<DeviceId, Arc<OpenProgress>> {
+    pub fn under_way(&self) -> &BTreeMap<DeviceId, Arc<OpenProgress>> {
         &self.progress
     }
 
     /// Waits for an opening to end, or returns `None` if there is none. It is cancel safe.
-    pub(crate) async fn finished(&mut self) -> Option<FinishedOpening> {
+    pub async fn finished(&mut self) -> Option<FinishedOpening> {
         let joined = self.tasks.join_next().await?;
         let finished = joined.expect("an opening returns its errors instead of panicking");
         self.progress.remove(&finished.id);

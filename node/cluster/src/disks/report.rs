@@ -12,7 +12,7 @@ use crate::identity::KEY_NOT_EXPORTED_MARK;
 
 /// The report of one node.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(crate) struct FolderReport {
+pub struct FolderReport {
     /// The current path of each device. Its record has the path at which it was added.
     paths: BTreeMap<u64, String>,
     pub(crate) warnings: Vec<Warning>,
@@ -36,7 +36,7 @@ impl FolderReport {
 
 impl Disks {
     /// Looks at the folders again, and logs the warnings that are new.
-    pub(crate) fn update_report(&self) {
+    pub fn update_report(&self) {
         let (lost, used): (Vec<_>, Vec<_>) =
             self.folders().into_iter().partition(|entry| self.is_lost(entry));
         let paths: BTreeMap<u64, String> = used

@@ -70,7 +70,7 @@ enum FolderSight {
 }
 
 impl DiskWatcher {
-    pub(crate) fn new(
+    pub fn new(
         actions: ClusterActions,
         local: LocalDevices,
         openings: DeviceOpenings,
@@ -88,7 +88,7 @@ impl DiskWatcher {
     }
 
     /// Runs until `stop` is cancelled.
-    pub(crate) async fn run(mut self, stop: CancellationToken) {
+    pub async fn run(mut self, stop: CancellationToken) {
         let mut maps = self.actions.maps.watch();
         // A round can hang with a disk, so the probes run beside it.
         let probing = probe_disks(self.local.clone());

@@ -68,7 +68,7 @@ pub struct RollCall {
 
 impl RollCall {
     /// Tells everybody who asks that this node is empty.
-    pub(crate) async fn answer(&self, listener: TcpListener) -> Infallible {
+    pub async fn answer(&self, listener: TcpListener) -> Infallible {
         loop {
             let Ok((stream, _from)) = listener.accept().await else {
                 sleep(TIMEOUT).await;
@@ -91,7 +91,7 @@ impl RollCall {
     }
 
     /// Asks every address once.
-    pub(crate) async fn ask_all(&self) -> Verdict {
+    pub async fn ask_all(&self) -> Verdict {
         let addresses: Vec<&String> = self.peers.union(&self.seeds).collect();
         let replies = join_all(addresses.iter().map(|address| self.ask_address(address))).await;
         if replies.iter().flatten().any(|(_socket, reply)| matches!(reply, Reply::Member)) {

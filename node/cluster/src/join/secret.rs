@@ -27,7 +27,7 @@ pub struct JoinSecret(hmac::Key);
 
 /// The reason why a file gives no join secret.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum JoinSecretError {
+pub enum JoinSecretError {
     #[error(transparent)]
     File(#[from] FileError),
     #[error(
@@ -40,7 +40,7 @@ pub(crate) enum JoinSecretError {
 
 impl JoinSecret {
     /// Reads the secret if a file is configured.
-    pub(crate) fn load(path: Option<&Path>) -> Result<Option<Self>, JoinSecretError> {
+    pub fn load(path: Option<&Path>) -> Result<Option<Self>, JoinSecretError> {
         let Some(path) = path else { return Ok(None) };
         let text = Zeroizing::new(durable_file::read(path, FILE_BYTES_MAX)?.unwrap_or_default());
         if text.trim_ascii().len() < LENGTH_MIN {

@@ -86,12 +86,12 @@ impl JoinService {
     }
 
     /// Tells the nodes that it admits to store their files in this way.
-    pub(crate) fn with_at_rest(self, at_rest: AtRest) -> Self {
+    pub fn with_at_rest(self, at_rest: AtRest) -> Self {
         Self { at_rest, ..self }
     }
 
     /// Also admits the nodes that have the secret in this file.
-    pub(crate) fn with_secret_file(self, secret_file: Option<PathBuf>) -> Self {
+    pub fn with_secret_file(self, secret_file: Option<PathBuf>) -> Self {
         Self { secret_file: secret_file.map(|path| Arc::new(Mutex::new(path))), ..self }
     }
 

@@ -45,7 +45,7 @@ impl Diagnosis {
     }
 
     /// Returns true if a diagnosis is among the causes of an error.
-    pub(crate) fn is_cause_of(error: &(dyn Error + 'static)) -> bool {
+    pub fn is_cause_of(error: &(dyn Error + 'static)) -> bool {
         let inner = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
         inner.is_some_and(|inner| inner.is::<Self>())
             || error.source().is_some_and(Self::is_cause_of)

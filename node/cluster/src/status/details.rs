@@ -30,15 +30,15 @@ pub struct DetailsSource {
     devices: Option<LocalDevices>,
     tls: Arc<NodeTls>,
     served: Option<Arc<ServedCertificate>>,
-    pub(crate) protocols: ProtocolMeters,
-    pub(crate) outages: OutsideOutages,
+    pub protocols: ProtocolMeters,
+    pub outages: OutsideOutages,
     folders: watch::Receiver<FolderReport>,
     start_faults: watch::Receiver<Vec<Warning>>,
 }
 
 /// The facts of one node, as it sends them to another.
 #[derive(Debug, Default, Deserialize, Serialize)]
-pub(crate) struct NodeDetails {
+pub struct NodeDetails {
     setup: Option<NodeSetup>,
     certificate_expires_at: Option<u64>,
     protocols: Vec<ProtocolStatus>,
@@ -58,7 +58,7 @@ pub(crate) struct NodeDetails {
 
 impl DetailsSource {
     /// Creates the source for a node that is starting with this configuration.
-    pub(crate) fn new(
+    pub fn new(
         node: NodeId,
         config: &Config,
         tls: Arc<NodeTls>,
@@ -93,12 +93,12 @@ impl DetailsSource {
     }
 
     /// Adds what the sweep finds on these devices to the facts.
-    pub(crate) fn with_devices(self, devices: LocalDevices) -> Self {
+    pub fn with_devices(self, devices: LocalDevices) -> Self {
         Self { devices: Some(devices), ..self }
     }
 
     /// Returns the current facts.
-    pub(crate) fn report(&self, metadata: &Metadata) -> NodeDetails {
+    pub fn report(&self, metadata: &Metadata) -> NodeDetails {
         let mut transfers = TransferStatus::default();
         for name in [WorkerName::Repair, WorkerName::Move] {
             let own = metadata.worker(name).transfers();

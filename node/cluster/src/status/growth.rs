@@ -23,7 +23,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(3_600);
 
 impl StatusSource {
     /// Takes samples until `stop` is cancelled.
-    pub(crate) async fn measure_growth(self, data_dir: PathBuf, stop: CancellationToken) {
+    pub async fn measure_growth(self, data_dir: PathBuf, stop: CancellationToken) {
         let path = data_dir.join(FILE_NAME);
         let stored = spawn_blocking(move || {
             serde_json::from_slice(&durable_file::read(&path, FILE_BYTES_MAX).ok()??).ok()

@@ -15,7 +15,7 @@ use crate::upgrade::VOTER_LAG_MS_MAX;
 impl StatusSource {
     /// Returns a sentence for each group that could lose its quorum without `node`, and then for
     /// each node that is down or faulty.
-    pub(crate) async fn groups_needing(
+    pub async fn groups_needing(
         &self,
         view: &SystemView,
         node: NodeId,

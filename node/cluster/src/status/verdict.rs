@@ -17,7 +17,7 @@ pub struct StatusVerdict {
 }
 
 impl StatusVerdict {
-    pub(crate) fn of(status: &Value, now_seconds: u64) -> Self {
+    pub fn of(status: &Value, now_seconds: u64) -> Self {
         let kinds = rows(status, "warning_kinds").iter();
         let mut all = Warning::join(
             rows(status, "warnings").iter().map(|text| text.as_str().unwrap_or_default()),
@@ -30,11 +30,11 @@ impl StatusVerdict {
     }
 
     /// Returns all faults, worst first.
-    pub(crate) fn faults(&self) -> Vec<&Warning> {
+    pub fn faults(&self) -> Vec<&Warning> {
         self.critical.iter().chain(&self.warnings).collect()
     }
 
-    pub(crate) fn state(&self) -> (&'static str, u8) {
+    pub fn state(&self) -> (&'static str, u8) {
         match (self.critical.len(), self.warnings.len()) {
             (0, 0) => ("ok", 0),
             (0, _) => ("warning", 1),

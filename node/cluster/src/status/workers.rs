@@ -51,7 +51,7 @@ impl StatusSource {
     }
 
     /// Returns the reasons why a node could not start again. A silent node gives none.
-    pub(crate) async fn start_warnings(&self, node: NodeId) -> Vec<String> {
+    pub async fn start_warnings(&self, node: NodeId) -> Vec<String> {
         self.report_of(node).await.details.start_warnings(node)
     }
 

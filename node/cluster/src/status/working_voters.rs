@@ -36,7 +36,7 @@ impl Voters {
     }
 
     /// Judges the voters on `nodes` by the reports that are at hand.
-    pub(crate) fn judge(
+    pub fn judge(
         nodes: impl IntoIterator<Item = u64>,
         reports: &[&ReplicaStatus],
         answers: impl Fn(u64) -> bool,
@@ -69,7 +69,7 @@ impl Voters {
         self.0.get(&node).is_some_and(Option::is_none)
     }
 
-    pub(crate) fn working(&self) -> usize {
+    pub fn working(&self) -> usize {
         self.0.values().filter(|flaw| flaw.is_none()).count()
     }
 
@@ -79,7 +79,7 @@ impl Voters {
     }
 
     /// Returns true if the present leader can commit, even if no other could be elected in time.
-    pub(crate) fn can_commit(&self) -> bool {
+    pub fn can_commit(&self) -> bool {
         let replicates = |flaw: &&Option<Flaw>| match flaw {
             None => true,
             Some(Flaw::Faulty(fault)) => fault.still_replicates(),

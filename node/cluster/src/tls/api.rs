@@ -33,25 +33,25 @@ pub struct ServedCertificate {
 }
 
 impl ServedCertificate {
-    pub(crate) fn load(certificate_file: &Path, key_file: &Path) -> Result<Arc<Self>, TlsError> {
+    pub fn load(certificate_file: &Path, key_file: &Path) -> Result<Arc<Self>, TlsError> {
         let pair = RwLock::new(read_pair(certificate_file, key_file)?);
         let (certificate_file, key_file) = (certificate_file.to_owned(), key_file.to_owned());
         Ok(Arc::new(Self { certificate_file, key_file, pair }))
     }
 
     /// Reads the files again, and returns true if the certificate has changed. Blocks.
-    pub(crate) fn reload(&self) -> Result<bool, TlsError> {
+    pub fn reload(&self) -> Result<bool, TlsError> {
         let new = read_pair(&self.certificate_file, &self.key_file)?;
         let has_changed = new.cert != self.current().cert;
         *self.pair.write().unwrap_or_else(PoisonError::into_inner) = new;
         Ok(has_changed)
     }
 
-    pub(crate) fn ends_at(&self) -> Option<OffsetDateTime> {
+    pub fn ends_at(&self) -> Option<OffsetDateTime> {
         renewal::ends_at(self.current().cert.first()?).ok()
     }
 
-    pub(crate) fn server_config(self: Arc<Self>) -> Result<Arc<ServerConfig>, TlsError> {
+    pub fn server_config(self: Arc<Self>) -> Result<Arc<ServerConfig>, TlsError> {
         let builder = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()?;
         let mut config = builder.with_no_client_auth().with_cert_resolver(self);

@@ -43,7 +43,7 @@ impl fmt::Debug for NodeCredentials {
 
 impl NodeCredentials {
     /// Issues a certificate for a new key, which has been on no disk.
-    pub(crate) fn issue(authority: &Authority, name: PeerName) -> Result<Self, TlsError> {
+    pub fn issue(authority: &Authority, name: PeerName) -> Result<Self, TlsError> {
         let key = super::generate_key()?;
         let public_key = PublicKeyInfo::of(&key)?;
         Ok(Self {
@@ -111,7 +111,7 @@ impl NodeCredentials {
     }
 
     /// Durably stores the certificates beside the key, which is there already.
-    pub(crate) fn store_certificates(&self, data_folder: &Path) -> Result<(), TlsError> {
+    pub fn store_certificates(&self, data_folder: &Path) -> Result<(), TlsError> {
         let folder = data_folder.join(FOLDER);
         durable_file::write(&folder.join(AUTHORITY_FILE), &self.authority, MODE_PLAIN)?;
         durable_file::write(&folder.join(CERTIFICATE_FILE), &self.certificate, MODE_PLAIN)?;

@@ -24,7 +24,7 @@ const NO_QUORUM: &str = "too few nodes answer: start the others with this releas
 
 impl Upgrade {
     /// Runs until `stop` is cancelled.
-    pub(crate) async fn run(self, stop: CancellationToken) {
+    pub async fn run(self, stop: CancellationToken) {
         let mut probation = Probation::default();
         let work = async {
             let mut logged = Vec::new();

@@ -25,7 +25,7 @@ pub struct LevelGuard<S> {
 }
 
 impl<S> LevelGuard<S> {
-    pub(crate) fn new(service: S, metadata: &Metadata) -> Self {
+    pub fn new(service: S, metadata: &Metadata) -> Self {
         Self { service, metadata: metadata.clone() }
     }
 }

@@ -30,7 +30,7 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The refusal to start beside a node of an older release.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum OldPeer {
+pub enum OldPeer {
     #[error(
         "node {node} runs an older release at level {level}, and nothing was changed here. Either \
          upgrade node by node to release {PREVIOUS_RELEASE} first and run `skep upgrade finish`, \

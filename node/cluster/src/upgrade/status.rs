@@ -11,29 +11,29 @@ use skep_ports::Warning;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UpgradeStatus {
     /// The level at which the cluster runs.
-    pub(crate) level: u32,
+    pub level: u32,
     /// The highest level that any member supports.
-    pub(crate) newest_level: u32,
+    pub newest_level: u32,
     pub(crate) finished: bool,
     /// True if the level does not rise by itself.
     pub(crate) held: bool,
     /// True if a data folder has risen, but the cluster has not yet.
     pub(crate) finishing: bool,
-    pub(crate) nodes: Vec<MemberLevels>,
+    pub nodes: Vec<MemberLevels>,
     /// The reasons why the level cannot rise now, each with the next step.
-    pub(crate) obstacles: Vec<String>,
+    pub obstacles: Vec<String>,
 }
 
 /// The levels of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberLevels {
-    pub(crate) id: u64,
-    pub(crate) name: String,
+    pub id: u64,
+    pub name: String,
     pub(crate) boot: u64,
-    pub(crate) version: String,
-    pub(crate) supported_level: u32,
+    pub version: String,
+    pub supported_level: u32,
     /// `None` if the node does not answer or runs release 0.1.0.
-    pub(crate) folder_level: Option<u32>,
+    pub folder_level: Option<u32>,
 }
 
 impl UpgradeStatus {

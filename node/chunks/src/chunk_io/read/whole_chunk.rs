@@ -18,7 +18,7 @@ use crate::chunk_io::{ChunkReadError, ChunkSource, Chunks, RepairError, StoreErr
 
 /// A failure to store a lost chunk again.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum RefillError {
+pub enum RefillError {
     #[error("the bytes do not match the hash of chunk {0}")]
     WrongBytes(ChunkId),
     #[error(transparent)]
@@ -32,7 +32,7 @@ pub(crate) enum RefillError {
 impl Chunks {
     /// Reads and verifies a chunk, whose record may be outdated. Returns `None` if that fails and
     /// the group knows the chunk to be lost.
-    pub(crate) async fn read_whole(
+    pub async fn read_whole(
         &self,
         datasource: DatasourceId,
         chunk: ChunkId,
@@ -48,7 +48,7 @@ impl Chunks {
     }
 
     /// Stores a chunk as a new instance, if it is still unreadable.
-    pub(crate) async fn refill(
+    pub async fn refill(
         &self,
         datasource: DatasourceId,
         chunk: ChunkId,

@@ -36,7 +36,7 @@ pub struct Encoded {
 
 impl Encoded {
     /// Encodes a chunk.
-    pub(crate) async fn new(writing: InstanceHeader, plaintext: Bytes) -> Self {
+    pub async fn new(writing: InstanceHeader, plaintext: Bytes) -> Self {
         run_cpu_bound(plaintext.len(), move || Self::encode(writing, &plaintext)).await
     }
 
@@ -60,7 +60,7 @@ impl Encoded {
     }
 
     /// Returns one shard, ready to send, or `None` if `index` is out of range.
-    pub(crate) fn record(&self, index: u8, revision: Revision) -> Option<ShardRecord> {
+    pub fn record(&self, index: u8, revision: Revision) -> Option<ShardRecord> {
         let (payload, checksums) = self.shards.get(usize::from(index))?;
         let InstanceHeader { datasource, chunk, instance, code, began, pg } = self.writing;
         let header = ShardHeader {
