@@ -16,7 +16,6 @@
 
 mod admin_parts;
 mod arrival;
-mod certificate;
 mod copy_check;
 pub(crate) mod device_records;
 mod devices;

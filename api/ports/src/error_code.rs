@@ -347,8 +347,11 @@ pub enum ScanRefusal {
 /// The item of a refused request, for the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefusedItem {
+    /// The group of the item's datasource.
     pub group: GroupId,
+    /// The workspace through which it was reached.
     pub workspace: RecordId,
+    /// The item's path.
     pub path: EntryPath,
     /// The rights that were asked for, as bits.
     pub needs: u32,

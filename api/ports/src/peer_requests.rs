@@ -31,12 +31,15 @@ pub enum PeerRequest {
 /// An upload that has failed, or has been running for a while.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct UploadReport {
+    /// A hash of the path that was written.
     pub path_hash: [u8; 32],
     /// The number by which all nodes know the attempt.
     pub tag: u64,
     /// A hash of the client's address and user agent.
     pub client: [u8; 32],
+    /// The id of the uploading user, if there is one.
     pub user: Option<[u8; 16]>,
+    /// The length of the whole file.
     pub whole_length: u64,
     /// True if the attempt has not ended yet.
     pub is_running: bool,
@@ -56,7 +59,9 @@ pub struct LiveNodes {
 /// A request to make one thumbnail. Any node can carry it out.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct ThumbnailJob {
+    /// The thumbnail to make.
     pub key: ThumbnailKey,
+    /// The size of the picture that it is made from.
     pub source_bytes: u64,
     /// The number of further bytes in the middle of the file, which are not read.
     #[serde(default)]
@@ -65,10 +70,14 @@ pub struct ThumbnailJob {
     pub requester: [u8; 16],
 }
 
+/// Names a thumbnail in the whole cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
 pub struct ThumbnailKey {
+    /// The datasource that stores the picture.
     pub datasource: u64,
+    /// The id of the picture's content.
     pub content: u64,
+    /// The size of the thumbnail.
     pub pixels: u32,
     /// The page's number, from 1. With it, the result also has the number of pages. Such a job is
     /// never sent to another node, since an older one would draw the first page.

@@ -22,6 +22,7 @@ pub struct Proposal {
 }
 
 impl Proposal {
+    /// Creates a proposal whose command `renewal` may replace, or refuse with `None`.
     pub fn renewable(
         command: Box<Command>,
         renewal: impl Fn(Command) -> BoxFuture<'static, Option<Command>> + Send + Sync + 'static,

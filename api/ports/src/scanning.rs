@@ -46,7 +46,9 @@ pub trait ContentScanner {
 /// The scans of one node.
 #[derive(Debug)]
 pub struct RunningScans {
+    /// Limits the scans that readers wait for.
     pub turns: Semaphore,
+    /// Limits the scans of large files' pieces.
     pub piece_turns: Semaphore,
     detached: Mutex<JoinSet<()>>,
     /// A lock for each content that a reader is waiting for, by datasource and content.
@@ -68,6 +70,7 @@ impl Default for RunningScans {
 }
 
 /// Ends a node's detached scans when it is dropped.
+#[derive(Debug)]
 pub struct DetachedScansGuard<'a>(&'a RunningScans);
 
 impl Drop for DetachedScansGuard<'_> {
@@ -86,6 +89,7 @@ impl RunningScans {
         }
     }
 
+    /// Returns a guard that ends the detached scans.
     pub fn end_detached_on_drop(&self) -> DetachedScansGuard<'_> {
         DetachedScansGuard(self)
     }

@@ -21,7 +21,7 @@ use self::pages::{Door, StepForm};
 use crate::app::App;
 use crate::auth::oauth::{Authorization, client_name};
 use crate::auth::steps;
-use crate::exchange::route_table::{RouteTable, get, post};
+use crate::exchange::route_table::{RouteTable, get};
 use crate::exchange::site::Site;
 use crate::exchange::wire::Context;
 use crate::pages::language::text;

@@ -10,6 +10,12 @@
 //! - Chunk records alone locate shards. The map only decides where new ones go.
 //! - A shard that a record may refer to is never deleted.
 
+#![expect(
+    clippy::missing_errors_doc,
+    clippy::missing_panics_doc,
+    reason = "only Skep itself calls this crate"
+)]
+
 pub mod chunk_io;
 pub mod chunk_rpc;
 pub mod clock;

@@ -86,7 +86,9 @@ impl DeviceSizes {
 /// The sizes of the devices, and the counters of the datasources that have answered.
 #[derive(Clone, Debug, Default)]
 pub struct Measurements {
+    /// The sizes of the devices.
     pub devices: DeviceSizes,
+    /// What each datasource stores.
     pub totals: BTreeMap<DatasourceId, GroupTotals>,
 }
 

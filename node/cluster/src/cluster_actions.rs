@@ -63,12 +63,15 @@ const ADDRESSES_MAX: usize = 8;
 #[derive(Clone)]
 pub struct ClusterActions {
     pub(crate) node: NodeId,
+    /// The cluster of this node.
     pub cluster: ClusterId,
     pub(crate) maps: ClusterMaps,
     pub(crate) transport: Arc<dyn ShardTransport>,
+    /// The handle to the Raft groups.
     pub metadata: Metadata,
     pub(crate) health: DeviceHealth,
     pub(crate) peers: NodePeers,
+    /// The device folders of this node.
     pub disks: Arc<Disks>,
     pub(crate) searches: Arc<chunk_search::PausedSearches>,
 }

@@ -58,6 +58,7 @@ pub struct Disks {
     list: Mutex<DeviceFolders>,
     indexes: Arc<RocksIndexes>,
     events: mpsc::Sender<DeviceEvent>,
+    /// Publishes the state of the folders for the status.
     pub report: tokio::sync::watch::Sender<FolderReport>,
 }
 
@@ -102,6 +103,7 @@ impl Disks {
         done.expect("work on folders returns its errors instead of panicking")
     }
 
+    /// Locks the list of device folders.
     pub fn list(&self) -> MutexGuard<'_, DeviceFolders> {
         self.list.lock().unwrap_or_else(PoisonError::into_inner)
     }

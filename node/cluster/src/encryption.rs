@@ -31,6 +31,7 @@ pub enum AtRest {
 }
 
 impl AtRest {
+    /// Returns `Encrypted` for true, and `Plain` for false.
     pub fn encrypted_if(is_encrypted: bool) -> Self {
         if is_encrypted { Self::Encrypted } else { Self::Plain }
     }
@@ -40,6 +41,7 @@ impl AtRest {
         Ok(Self::encrypted_if(read_key_fingerprint(data_folder)?.is_some()))
     }
 
+    /// Returns the key of the node's files, or `None` if they are plain.
     pub fn key(self, master: &MasterKey) -> Option<DiskKey> {
         (self == Self::Encrypted).then(|| master.disk_key())
     }
@@ -47,6 +49,7 @@ impl AtRest {
 
 /// The reason why an encrypted folder stays closed.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum UnlockError {
     #[error("{} is encrypted, and {source}", folder.display())]
     NoKey { folder: PathBuf, source: MasterKeyError },

@@ -11,8 +11,16 @@
 //! - No node or device is retired while a chunk record or a quorum depends on it.
 //! - The status takes bounded time, and reports a node that does not answer as silent.
 
+#![expect(
+    missing_debug_implementations,
+    clippy::missing_errors_doc,
+    clippy::missing_panics_doc,
+    reason = "only Skep itself calls this crate"
+)]
+
 pub mod admin_wire;
 pub mod bottlenecks;
+pub mod certificate;
 pub mod cluster_actions;
 pub mod config;
 pub mod device_folders;

@@ -21,7 +21,7 @@ pub mod unverified;
 pub mod verify;
 
 #[cfg(test)]
-pub mod testing;
+pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
 

@@ -59,6 +59,7 @@ pub struct Upgrade {
 
 /// A failed step of an upgrade.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum UpgradeError {
     #[error("the upgrade cannot be finished yet, and nothing was changed:\n  {}", .0.join("\n  "))]
     NotReady(Vec<String>),
@@ -86,6 +87,7 @@ pub enum UpgradeError {
 }
 
 impl Upgrade {
+    /// Creates the handle. It does not keep the data folder open.
     pub fn new(metadata: Metadata, peers: NodePeers, folder: &Arc<DataFolder>) -> Self {
         Self { metadata, peers, folder: Arc::new(Mutex::new(Arc::downgrade(folder))) }
     }
@@ -152,10 +154,7 @@ impl Upgrade {
     ///
     /// # Cancel safety
     /// The folder may still rise, but not after a later call has reported its level.
-    pub async fn own_folder_level(
-        &self,
-        raise_to: Option<Level>,
-    ) -> Result<Level, UpgradeError> {
+    pub async fn own_folder_level(&self, raise_to: Option<Level>) -> Result<Level, UpgradeError> {
         // The lock covers both the check of the hold and the write. So either this call sees a new
         // hold, or the status that `hold` collects afterwards sees the raised folder.
         let locked = Arc::clone(&self.folder).lock_owned().await;

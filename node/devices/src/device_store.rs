@@ -200,6 +200,7 @@ impl DeviceStore {
         self.shared.needs_check.swap(false, Ordering::AcqRel)
     }
 
+    /// Returns what the sweep has still to look at on this device.
     pub fn sweep_candidates(&self) -> Arc<SweepCandidates> {
         Arc::clone(&self.shared.candidates)
     }

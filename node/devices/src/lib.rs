@@ -10,6 +10,8 @@
 //! - The segments are the truth. The index can always be built again from them.
 //! - A small file is replaced atomically, so a crash leaves the old one or the new one.
 
+#![expect(clippy::missing_errors_doc, reason = "only Skep itself calls this crate")]
+
 pub mod device_store;
 pub mod durable_file;
 pub mod file_system_type;

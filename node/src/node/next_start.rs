@@ -10,6 +10,7 @@ use skep_cluster::config::Config;
 use skep_cluster::identity::{IDENTITY_FILE, require_member};
 use skep_cluster::join::secret::JoinSecret;
 use skep_cluster::master_key::MasterKey;
+use skep_cluster::status::details::CANNOT_RESTART;
 use skep_cluster::tls::NodeCredentials;
 use skep_cluster::tls::api::ServedCertificate;
 use skep_ports::Warning;

@@ -1,7 +1,7 @@
 //! Handles shard connections. One that arrives before the devices are open is closed, and the peer
 //! retries.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
 use futures_util::future::BoxFuture;
 use skep_chunks::chunk_io::Chunks;
@@ -47,16 +47,5 @@ impl ShardConnectionHandler for DeferredShardHandler {
                 tracing::debug!(%peer, %error, "a shard connection closed");
             }
         })
-    }
-}
-
-impl ShardConnectionHandler for Arc<DeferredShardHandler> {
-    fn serve(
-        &self,
-        peer: NodeId,
-        connection: TlsStream<BufferedSocket>,
-        stop: CancellationToken,
-    ) -> BoxFuture<'static, ()> {
-        self.as_ref().serve(peer, connection, stop)
     }
 }

@@ -10,6 +10,7 @@ use skep_api::service::bucket_findings;
 use skep_api::service::jobs::worker::Worker;
 use skep_chunks::clock::{ClusterClock, System};
 use skep_cluster::admin_wire::admin_server::AdminServer;
+use skep_cluster::certificate::{CertificateRenewal, copy_authority};
 use skep_cluster::cluster_actions::ClusterActions;
 use skep_cluster::cluster_actions::retiring::RemovalWorker;
 use skep_cluster::disks::Disks;
@@ -28,7 +29,6 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::certificate::{CertificateRenewal, copy_authority};
 use super::port::{Port, ReadinessTracker};
 use super::shards::DeferredShardHandler;
 use super::upkeep::Registration;

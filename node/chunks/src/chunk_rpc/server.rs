@@ -9,8 +9,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
 use skep_devices::device_store::{
-    BlockCheck, ChangeError, DeviceStore, DeviceStoreState, OpenProgress, PutError, ReadError,
-    ShardRecord,
+    BlockCheck, DeviceStore, DeviceStoreState, OpenProgress, ReadError, ShardRecord,
 };
 use skep_placement::ids::{BootNumber, ChunkId, DatasourceId, DeviceId, NodeId, Revision};
 use tokio::io::{AsyncRead, AsyncWrite};

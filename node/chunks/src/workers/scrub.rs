@@ -50,12 +50,8 @@ pub struct ScrubWorker {
 }
 
 impl ScrubWorker {
-    pub fn new(
-        metadata: Metadata,
-        maps: ClusterMaps,
-        chunks: Chunks,
-        period: Duration,
-    ) -> Self {
+    /// Creates the worker without starting it.
+    pub fn new(metadata: Metadata, maps: ClusterMaps, chunks: Chunks, period: Duration) -> Self {
         let worker = metadata.worker(WorkerName::Scrub);
         Self { metadata, maps, chunks, period, worker, outage: None }
     }

@@ -44,6 +44,7 @@ struct Leaver {
 }
 
 impl RemovalWorker {
+    /// Creates the worker without starting it.
     pub fn new(actions: ClusterActions) -> Self {
         let worker = actions.metadata.worker(WorkerName::Removal);
         Self { actions, worker, unused_since: BTreeMap::new() }

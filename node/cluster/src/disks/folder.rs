@@ -16,6 +16,7 @@ use crate::writable::{UnwritableFolder, check_writable};
 
 /// The reason why a folder cannot become a device.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum FolderRefusal {
     #[error("name the new folder by an absolute path without `..`")]
     NotAbsolute,

@@ -23,12 +23,14 @@ pub struct DeviceOpenings {
     progress: BTreeMap<DeviceId, Arc<OpenProgress>>,
 }
 
+/// The outcome of opening one device.
 pub struct FinishedOpening {
     pub(crate) id: DeviceId,
     pub(crate) store: Result<DeviceStore, NodeStartError>,
 }
 
 impl DeviceOpenings {
+    /// Begins to open a device in the background.
     pub fn begin(&mut self, disks: &Arc<Disks>, entry: DeviceFolder, id: DeviceId) {
         let progress = Arc::new(OpenProgress::default());
         let other = self.progress.insert(id, Arc::clone(&progress));
@@ -38,6 +40,7 @@ impl DeviceOpenings {
         self.tasks.spawn_blocking(open);
     }
 
+    /// Returns the progress of each device that is still being opened.
     pub fn under_way(&self) -> &BTreeMap<DeviceId, Arc<OpenProgress>> {
         &self.progress
     }

@@ -70,11 +70,8 @@ enum FolderSight {
 }
 
 impl DiskWatcher {
-    pub fn new(
-        actions: ClusterActions,
-        local: LocalDevices,
-        openings: DeviceOpenings,
-    ) -> Self {
+    /// Creates the task, which takes over the openings that are under way.
+    pub fn new(actions: ClusterActions, local: LocalDevices, openings: DeviceOpenings) -> Self {
         let worker = actions.metadata.worker(WorkerName::Replacement);
         Self {
             actions,

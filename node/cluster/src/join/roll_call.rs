@@ -47,7 +47,9 @@ enum Reply {
 /// The result of asking all nodes once.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Verdict {
+    /// A node belongs to a cluster, so none may be founded.
     ClusterExists,
+    /// No node belongs to a cluster.
     AllEmpty,
     /// The text says what this node waits for.
     Wait(String),

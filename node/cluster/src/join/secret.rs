@@ -27,6 +27,7 @@ pub struct JoinSecret(hmac::Key);
 
 /// The reason why a file gives no join secret.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum JoinSecretError {
     #[error(transparent)]
     File(#[from] FileError),

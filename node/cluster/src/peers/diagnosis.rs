@@ -8,6 +8,7 @@ use time::{Date, OffsetDateTime};
 
 /// A known cause of a failed connection. It travels inside an [`io::Error`].
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum Diagnosis {
     #[error("the lookup of {address} is slow: check the name servers in /etc/resolv.conf")]
     SlowLookup { address: String },

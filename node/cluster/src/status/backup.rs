@@ -19,6 +19,7 @@ const BACKUP_LAST_SUCCESS: &str = "skep_backup_last_success_timestamp_seconds";
 const OVERDUE_SECONDS: u64 = 600;
 const SECOND_MICROS: u64 = 1_000_000;
 
+/// Describes the metrics of backups.
 pub fn describe() {
     describe_gauge!(
         BACKUP_LAST_SUCCESS,
@@ -27,6 +28,7 @@ pub fn describe() {
     );
 }
 
+/// Exports the time of the last successful backup.
 pub fn export(record: &BackupRecord) {
     let since_epoch = Duration::from_secs(record.last_success_at / SECOND_MICROS);
     gauge!(BACKUP_LAST_SUCCESS).set(since_epoch.as_secs_f64());

@@ -30,7 +30,9 @@ pub struct DetailsSource {
     devices: Option<LocalDevices>,
     tls: Arc<NodeTls>,
     served: Option<Arc<ServedCertificate>>,
+    /// Counts the requests of each protocol.
     pub protocols: ProtocolMeters,
+    /// The outside servers that are failing.
     pub outages: OutsideOutages,
     folders: watch::Receiver<FolderReport>,
     start_faults: watch::Receiver<Vec<Warning>>,

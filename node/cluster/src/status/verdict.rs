@@ -17,6 +17,7 @@ pub struct StatusVerdict {
 }
 
 impl StatusVerdict {
+    /// Judges a status in its JSON form.
     pub fn of(status: &Value, now_seconds: u64) -> Self {
         let kinds = rows(status, "warning_kinds").iter();
         let mut all = Warning::join(
@@ -34,6 +35,7 @@ impl StatusVerdict {
         self.critical.iter().chain(&self.warnings).collect()
     }
 
+    /// Returns the word and the exit code that monitoring systems expect.
     pub fn state(&self) -> (&'static str, u8) {
         match (self.critical.len(), self.warnings.len()) {
             (0, 0) => ("ok", 0),
@@ -91,6 +93,7 @@ fn is_nearly_full(device: &Value) -> bool {
     device["state"] == "full" || free < total / 100 * DEVICE_FREE_PERCENT_MIN
 }
 
+/// Returns a list of the status, which is empty if the field is missing.
 pub fn rows<'a>(status: &'a Value, name: &str) -> &'a [Value] {
     status[name].as_array().map(Vec::as_slice).unwrap_or_default()
 }

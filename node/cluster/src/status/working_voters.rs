@@ -69,6 +69,7 @@ impl Voters {
         self.0.get(&node).is_some_and(Option::is_none)
     }
 
+    /// Counts the voters without a flaw.
     pub fn working(&self) -> usize {
         self.0.values().filter(|flaw| flaw.is_none()).count()
     }

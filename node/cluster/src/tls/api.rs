@@ -33,6 +33,7 @@ pub struct ServedCertificate {
 }
 
 impl ServedCertificate {
+    /// Reads the certificate and its key.
     pub fn load(certificate_file: &Path, key_file: &Path) -> Result<Arc<Self>, TlsError> {
         let pair = RwLock::new(read_pair(certificate_file, key_file)?);
         let (certificate_file, key_file) = (certificate_file.to_owned(), key_file.to_owned());
@@ -47,10 +48,12 @@ impl ServedCertificate {
         Ok(has_changed)
     }
 
+    /// Returns the end of the certificate's validity.
     pub fn ends_at(&self) -> Option<OffsetDateTime> {
         renewal::ends_at(self.current().cert.first()?).ok()
     }
 
+    /// Returns the settings of a server that always presents the current certificate.
     pub fn server_config(self: Arc<Self>) -> Result<Arc<ServerConfig>, TlsError> {
         let builder = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()?;

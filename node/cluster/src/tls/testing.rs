@@ -8,18 +8,18 @@ use zeroize::Zeroizing;
 use super::authority::PublicKeyInfo;
 use super::{Authority, NodeCredentials, PeerName};
 
-pub const CLUSTER: ClusterId = ClusterId([3; 16]);
+pub(crate) const CLUSTER: ClusterId = ClusterId([3; 16]);
 
-pub fn now() -> OffsetDateTime {
+pub(crate) fn now() -> OffsetDateTime {
     OffsetDateTime::now_utc()
 }
 
-pub fn authority() -> Authority {
+pub(crate) fn authority() -> Authority {
     Authority::create(CLUSTER, now()).unwrap()
 }
 
 /// Returns credentials for a node, issued at the given time.
-pub fn credentials(
+pub(crate) fn credentials(
     authority: &Authority,
     cluster: ClusterId,
     node: u64,
@@ -41,7 +41,7 @@ pub(crate) fn node(authority: &Authority, node: u64) -> NodeCredentials {
 }
 
 /// Replaces a certificate with the one that release 0.1.1 leaves after a boot in 1970.
-pub fn backdate_to_1969(own: &mut NodeCredentials, authority: &Authority) {
+pub(crate) fn backdate_to_1969(own: &mut NodeCredentials, authority: &Authority) {
     let key = PublicKeyInfo::of(&own.key_pair().unwrap()).unwrap();
     let start = OffsetDateTime::UNIX_EPOCH - time::Duration::DAY;
     let validity = start..Authority::validity_from(now()).end;

@@ -11,6 +11,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::{Alpn, TlsError, provider, session};
 
+/// Returns the settings of a client that accepts any server's certificate.
 pub fn client_config() -> Result<Arc<ClientConfig>, TlsError> {
     let builder =
         ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13])?;

@@ -25,6 +25,7 @@ pub struct LevelGuard<S> {
 }
 
 impl<S> LevelGuard<S> {
+    /// Wraps a service.
     pub fn new(service: S, metadata: &Metadata) -> Self {
         Self { service, metadata: metadata.clone() }
     }

@@ -30,6 +30,7 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The refusal to start beside a node of an older release.
 #[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum OldPeer {
     #[error(
         "node {node} runs an older release at level {level}, and nothing was changed here. Either \

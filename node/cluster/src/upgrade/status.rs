@@ -19,6 +19,7 @@ pub struct UpgradeStatus {
     pub(crate) held: bool,
     /// True if a data folder has risen, but the cluster has not yet.
     pub(crate) finishing: bool,
+    /// The members of the cluster.
     pub nodes: Vec<MemberLevels>,
     /// The reasons why the level cannot rise now, each with the next step.
     pub obstacles: Vec<String>,
@@ -27,10 +28,14 @@ pub struct UpgradeStatus {
 /// The levels of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberLevels {
+    /// The node's id.
     pub id: u64,
+    /// The node's name.
     pub name: String,
     pub(crate) boot: u64,
+    /// The release that the node runs.
     pub version: String,
+    /// The highest level that its release knows.
     pub supported_level: u32,
     /// `None` if the node does not answer or runs release 0.1.0.
     pub folder_level: Option<u32>,

@@ -47,6 +47,7 @@ impl SweepCandidates {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Asks the sweep to look at the block of ids around this one.
     pub fn add(&self, id: InstanceId) {
         self.state().blocks.insert(InstanceId { counter: id.counter & !BLOCK_MASK, ..id });
     }
@@ -58,22 +59,27 @@ impl SweepCandidates {
         blocks.into_iter().map(ids).collect()
     }
 
+    /// Asks the sweep to look at every shard.
     pub fn request_full_pass(&self) {
         self.state().passed_at = None;
     }
 
+    /// Returns true if a full pass was requested, or the last one is older than `period`.
     pub fn needs_full_pass(&self, period: Duration) -> bool {
         self.state().passed_at.is_none_or(|at| at.elapsed() >= period)
     }
 
+    /// Records that a full pass has ended.
     pub fn finish_full_pass(&self) {
         self.state().passed_at = Some(Instant::now());
     }
 
+    /// Returns the size of the shards without a datasource that the last sweep has left.
     pub fn unknown_bytes(&self) -> u64 {
         self.state().unknown_bytes
     }
 
+    /// Sets [`Self::unknown_bytes`].
     pub fn set_unknown_bytes(&self, bytes: u64) {
         self.state().unknown_bytes = bytes;
     }

@@ -8,6 +8,7 @@ use serde_json::json;
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::files::undo::in_snake_case;
+use crate::cli::output;
 use crate::cli::rest::{RestTarget, items};
 use crate::cli::table::{Column, text};
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::{described, document, sources};
+use super::{described, document};
 use crate::harness::{Node, TestResponse};
 
 fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
@@ -91,6 +91,17 @@ async fn every_call_is_complete_and_has_its_own_id() {
     }
     assert!(faults.is_empty(), "{faults:#?}");
     node.stop().await;
+}
+
+fn sources(folder: &Path, found: &mut Vec<String>) {
+    for entry in std::fs::read_dir(folder).expect("the sources are there") {
+        let path = entry.expect("a folder can be read").path();
+        if path.is_dir() {
+            sources(&path, found);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            found.push(std::fs::read_to_string(&path).expect("a source is text"));
+        }
+    }
 }
 
 #[test]

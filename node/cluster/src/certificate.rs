@@ -9,12 +9,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use skep_cluster::join::service::{AuthorityError, open_authority};
-use skep_cluster::master_key::MasterKey;
-use skep_cluster::tls::{Authority, NodeCredentials, NodeTls, TlsError, authority_file, renewal};
 use skep_raft::handle::Metadata;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
+
+use crate::join::service::{AuthorityError, open_authority};
+use crate::master_key::MasterKey;
+use crate::tls::{Authority, NodeCredentials, NodeTls, TlsError, authority_file, renewal};
 
 /// The clock can be stepped at any time, and no new connection works until the next check.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -35,7 +36,7 @@ enum RenewalError {
 }
 
 /// The task that renews a node's certificate.
-pub(super) struct CertificateRenewal {
+pub struct CertificateRenewal {
     authority: OpenAuthority,
     /// The credentials in the data folder.
     credentials: NodeCredentials,
@@ -51,7 +52,7 @@ impl fmt::Debug for CertificateRenewal {
 
 impl CertificateRenewal {
     /// Creates the task for `credentials`, which are stored in `data_folder`.
-    pub(super) fn new(
+    pub fn new(
         metadata: Metadata,
         master: MasterKey,
         credentials: NodeCredentials,
@@ -68,7 +69,7 @@ impl CertificateRenewal {
     }
 
     /// Periodically renews the certificate if it is due, until `stop` is cancelled.
-    pub(super) async fn run(mut self, stop: CancellationToken) {
+    pub async fn run(mut self, stop: CancellationToken) {
         let mut logged_at: Option<Instant> = None;
         loop {
             let now = OffsetDateTime::now_utc();
@@ -115,7 +116,7 @@ impl CertificateRenewal {
 }
 
 /// Writes the [`authority_file`] once the local replica has the key, if it is missing or damaged.
-pub(super) async fn copy_authority(metadata: Metadata, folder: PathBuf, stop: CancellationToken) {
+pub async fn copy_authority(metadata: Metadata, folder: PathBuf, stop: CancellationToken) {
     let sealed_key = loop {
         if let Ok(Some(cluster)) = metadata.system_stale().cluster() {
             break cluster.ca_key_sealed;
@@ -135,7 +136,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use skep_cluster::tls::testing::{CLUSTER, authority, credentials, now};
+    use crate::tls::testing::{CLUSTER, authority, credentials, now};
     use time::Duration as Days;
 
     /// A fixture that counts attempts to load the authority. The first `failing` attempts fail.
@@ -254,7 +255,7 @@ mod tests {
     fn a_certificate_that_begins_in_1969_is_replaced() {
         let mut rig = rig(0, 0);
         let authority = (rig.renewal.authority)().unwrap();
-        skep_cluster::tls::testing::backdate_to_1969(&mut rig.renewal.credentials, &authority);
+        crate::tls::testing::backdate_to_1969(&mut rig.renewal.credentials, &authority);
         renewal::verify(&rig.renewal.credentials, now()).unwrap_err();
         rig.renewal.renew_if_due(now()).unwrap();
         renewal::verify(&rig.renewal.credentials, now()).unwrap();
