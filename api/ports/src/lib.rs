@@ -8,11 +8,7 @@
 //! The *write rule* says on how many failure domains a chunk must be durable before it is
 //! acknowledged.
 
-#![expect(
-    clippy::missing_errors_doc,
-    clippy::missing_panics_doc,
-    reason = "only Skep itself calls this crate"
-)]
+#![expect(clippy::missing_panics_doc, reason = "only Skep itself calls this crate")]
 
 mod backup;
 mod cluster;

@@ -62,18 +62,24 @@ const ADDRESSES_MAX: usize = 8;
 /// Prepares changes to nodes, devices and datasources.
 #[derive(Clone)]
 pub struct ClusterActions {
-    pub(crate) node: NodeId,
+    /// This node.
+    pub node: NodeId,
     /// The cluster of this node.
     pub cluster: ClusterId,
-    pub(crate) maps: ClusterMaps,
-    pub(crate) transport: Arc<dyn ShardTransport>,
+    /// The current cluster map.
+    pub maps: ClusterMaps,
+    /// Reaches the devices of all nodes.
+    pub transport: Arc<dyn ShardTransport>,
     /// The handle to the Raft groups.
     pub metadata: Metadata,
-    pub(crate) health: DeviceHealth,
-    pub(crate) peers: NodePeers,
+    /// What this node knows of each device's health.
+    pub health: DeviceHealth,
+    /// The connections to the other nodes.
+    pub peers: NodePeers,
     /// The device folders of this node.
     pub disks: Arc<Disks>,
-    pub(crate) searches: Arc<chunk_search::PausedSearches>,
+    /// The searches of chunk records that a later call continues.
+    pub searches: Arc<chunk_search::PausedSearches>,
 }
 
 impl fmt::Debug for ClusterActions {

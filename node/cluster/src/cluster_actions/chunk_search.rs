@@ -52,7 +52,7 @@ pub(super) struct ChunkSearch {
 
 /// The unfinished checks of this node, by the devices that would leave.
 #[derive(Debug, Default)]
-pub(crate) struct PausedSearches(Mutex<BTreeMap<Vec<DeviceId>, (Instant, ChunkSearch)>>);
+pub struct PausedSearches(Mutex<BTreeMap<Vec<DeviceId>, (Instant, ChunkSearch)>>);
 
 impl PausedSearches {
     /// Takes the paused check, or begins a new one.

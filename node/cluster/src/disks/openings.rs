@@ -25,8 +25,10 @@ pub struct DeviceOpenings {
 
 /// The outcome of opening one device.
 pub struct FinishedOpening {
-    pub(crate) id: DeviceId,
-    pub(crate) store: Result<DeviceStore, NodeStartError>,
+    /// The device.
+    pub id: DeviceId,
+    /// Its store, or the reason why it did not open.
+    pub store: Result<DeviceStore, NodeStartError>,
 }
 
 impl DeviceOpenings {

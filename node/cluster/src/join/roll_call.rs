@@ -30,8 +30,10 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// A node that belongs to no cluster.
 #[derive(Clone, Debug)]
 pub struct EmptyNode {
-    pub(crate) name: String,
-    pub(crate) is_founder: bool,
+    /// The node's name.
+    pub name: String,
+    /// True if it would found the cluster.
+    pub is_founder: bool,
 }
 
 /// The answer of one socket.
@@ -58,14 +60,16 @@ pub enum Verdict {
 /// One node's part in the roll call.
 #[derive(Clone)]
 pub struct RollCall {
-    pub(crate) secret: JoinSecret,
-    pub(crate) own: EmptyNode,
+    /// Proves the questions and the answers.
+    pub secret: JoinSecret,
+    /// What this node says of itself.
+    pub own: EmptyNode,
     /// The RPC address that this node advertises.
-    pub(crate) own_address: String,
+    pub own_address: String,
     /// Each of these addresses stands for another node.
-    pub(crate) peers: BTreeSet<String>,
+    pub peers: BTreeSet<String>,
     /// Further addresses, which may stand for any number of nodes.
-    pub(crate) seeds: BTreeSet<String>,
+    pub seeds: BTreeSet<String>,
 }
 
 impl RollCall {

@@ -12,8 +12,10 @@ const DEVICE_FREE_PERCENT_MIN: u64 = 5;
 /// The faults of a cluster.
 #[derive(Debug)]
 pub struct StatusVerdict {
-    pub(crate) critical: Vec<Warning>,
-    pub(crate) warnings: Vec<Warning>,
+    /// The faults that need a person at once.
+    pub critical: Vec<Warning>,
+    /// The other faults.
+    pub warnings: Vec<Warning>,
 }
 
 impl StatusVerdict {

@@ -14,11 +14,12 @@ pub struct UpgradeStatus {
     pub level: u32,
     /// The highest level that any member supports.
     pub newest_level: u32,
-    pub(crate) finished: bool,
+    /// True if the cluster has the highest level of this release.
+    pub finished: bool,
     /// True if the level does not rise by itself.
-    pub(crate) held: bool,
+    pub held: bool,
     /// True if a data folder has risen, but the cluster has not yet.
-    pub(crate) finishing: bool,
+    pub finishing: bool,
     /// The members of the cluster.
     pub nodes: Vec<MemberLevels>,
     /// The reasons why the level cannot rise now, each with the next step.

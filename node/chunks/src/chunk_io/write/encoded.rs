@@ -18,12 +18,18 @@ const INLINE_PASS_BYTES_MAX: usize = 1 << 20;
 /// The header fields shared by all shards of an instance.
 #[derive(Clone, Copy, Debug)]
 pub struct InstanceHeader {
-    pub(crate) datasource: DatasourceId,
-    pub(crate) chunk: ChunkId,
-    pub(crate) instance: InstanceId,
-    pub(crate) code: Code,
-    pub(crate) began: Stamp,
-    pub(crate) pg: PgId,
+    /// The datasource that owns the chunk.
+    pub datasource: DatasourceId,
+    /// The chunk, whose id stays when it is encoded again.
+    pub chunk: ChunkId,
+    /// This encoding of the chunk.
+    pub instance: InstanceId,
+    /// The numbers of data and parity shards.
+    pub code: Code,
+    /// The time at which the write began.
+    pub began: Stamp,
+    /// The placement group.
+    pub pg: PgId,
 }
 
 /// The shards of one instance.
