@@ -362,7 +362,7 @@ mod tests {
 
     #[test]
     fn the_example_file_is_up_to_date() {
-        let path = PathBuf::from("../deploy/config/skep.example.toml");
+        let path = PathBuf::from("../../deploy/config/skep.example.toml");
         let stored =
             std::fs::read_to_string(&path).expect("deploy/config/skep.example.toml exists");
         assert!(

@@ -46,7 +46,8 @@ fn labels_by_metric() -> BTreeMap<String, BTreeSet<String>> {
         .filter_map(|(file, rest)| Some((file, call.captures(rest)?)))
         .collect();
     let mut labels = BTreeMap::new();
-    for home in files.iter().filter(|file| file.text.contains("fn describe()")) {
+    let signs = ["fn describe()", "counter!("];
+    for home in files.iter().filter(|file| signs.iter().any(|sign| file.text.contains(sign))) {
         let constants = home.constants();
         let text_of = |word: &str| {
             let constant = constants.iter().find(|constant| constant.name == word);

@@ -98,7 +98,7 @@ fn wrong_changes_are_refused_with_the_reason() {
         ("--add-node 16TB,rack=a", "`rack` is unknown"),
         ("--add-node 16TB,zone=a,zone=b", "given twice"),
         ("--add-node 16TB,zone=a,name=n2", "a node n2 already"),
-        ("--remove-disk n1=8TB", "no disk of 7.2 TiB; it has 3.6 TiB"),
+        ("--remove-disk n1=8TB", "no disk of 7.3 TiB; it has 3.6 TiB"),
         ("--profile 2+1/zone", "needs 3 zones, but the cluster has 2"),
         ("--profile 2+1 --remove-node n3", "needs 3 nodes, but the cluster has 2"),
     ] {
