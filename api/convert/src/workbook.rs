@@ -4,8 +4,7 @@ use std::io::Cursor;
 
 use calamine::{Data, Dimensions, Reader, SheetVisible, Sheets, Xls, open_workbook_auto_from_rs};
 
-use crate::number_format;
-use ssfmt::DateSystem;
+use crate::number_format::{self, Epoch};
 
 /// The start of a compound file, such as XLS.
 pub(crate) const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
@@ -46,7 +45,7 @@ pub fn first_sheet(bytes: &[u8]) -> Option<String> {
                 let text = match (value, format) {
                     // A staff number can owe its leading zeros to its format.
                     (Data::Float(number), Some(format)) => {
-                        number_format::shown(*number, &format.format_code, DateSystem::Date1900)
+                        number_format::shown(*number, &format.format_code, Epoch::Year1900)
                     }
                     _ => spellings(value).swap_remove(0),
                 };
@@ -81,7 +80,7 @@ pub(crate) fn xls_text(bytes: &[u8]) -> Option<String> {
 fn spellings(value: &Data) -> Vec<String> {
     match value {
         Data::DateTime(moment) if moment.is_duration() || moment.as_f64() < 1.0 => {
-            vec![number_format::shown(moment.as_f64(), "[h]:mm:ss", DateSystem::Date1900)]
+            vec![number_format::shown(moment.as_f64(), "[h]:mm:ss", Epoch::Year1900)]
         }
         Data::DateTime(moment) if moment.as_f64() < number_format::DAYS_MAX => {
             let (year, month, day, ..) = moment.to_ymd_hms_milli();

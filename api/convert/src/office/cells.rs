@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::markup::tags;
 use crate::limits::TEXT_BYTES_MAX;
-use crate::number_format;
-use ssfmt::DateSystem;
+use crate::number_format::{self, Epoch};
 
 #[derive(Default)]
 struct Cell<'a> {
@@ -19,7 +18,7 @@ struct Cell<'a> {
 /// The number formats of a workbook.
 #[derive(Default)]
 struct Formats<'a> {
-    epoch: DateSystem,
+    epoch: Epoch,
     patterns_by_id: BTreeMap<Cow<'a, str>, Cow<'a, str>>,
     ids_by_style: Vec<Cow<'a, str>>,
 }
@@ -42,7 +41,7 @@ pub(super) fn push_shown(markup: &str, text: &mut String) {
             }
             _ if tag.is_closing() => {}
             "workbookPr" if matches!(&*tag.attribute("date1904"), "1" | "true") => {
-                formats.epoch = DateSystem::Date1904;
+                formats.epoch = Epoch::Year1904;
             }
             // Those after the cells' styles belong to conditional formats.
             "numFmt" if formats.ids_by_style.is_empty() => {
