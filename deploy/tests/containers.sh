@@ -245,7 +245,7 @@ losses() (
 
     echo "the old key opens no new backup or volume, and no old secret lets a node join"
     refuses 'skep key export' on n1 backup run /var/backups/skep/new --new
-    on n1 key export >/dev/null
+    on n1 key export | grep -c . >/dev/null
     on n1 backup run /var/backups/skep/new --new
     holder() {
         podman run --rm --network skep_default --volume "$PWD/backups:/backups" \

@@ -33,6 +33,7 @@ position=$("$entrypoint" status --json | jq -e '.groups[] | select(.id == 1) | .
 refuses 'skep key export' "$entrypoint" backup run target
 [ ! -e target ]
 refuses 'cannot print' sh -c '"$0" key export >/dev/full' "$entrypoint"
+refuses 'cannot print' sh -c '"$0" key export >&-' "$entrypoint"
 refuses 'recovery sheet' "$entrypoint" status --check
 # The reader of this pipe has gone before the command starts.
 mkfifo pipe

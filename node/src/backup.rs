@@ -88,9 +88,9 @@ pub(crate) enum BackupError {
     #[error(
         "nothing was changed, because the devices hold spare copies of the metadata with changes \
          that this backup lacks, and a restore replaces them. Save them with `skep backup NEW_DIR \
-         --offline --config {}`. NEW_DIR is then the cluster as it last ran, so restore it to lose \
-         nothing. But if that was itself the restore of an older backup, or you want to go back, \
-         repeat this command with --force",
+         --offline --config {}`. NEW_DIR is then the cluster as of its last spares, so restore it \
+         to lose the least. But if that was itself the restore of an older backup, or you want to \
+         go back, repeat this command with --force",
         .0.display()
     )]
     NewerSpares(PathBuf),

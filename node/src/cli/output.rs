@@ -7,6 +7,7 @@ use comfy_table::presets::NOTHING;
 use comfy_table::{Cell, ContentArrangement, Table};
 use indicatif::{ProgressBar, ProgressStyle};
 use owo_colors::OwoColorize;
+use rustix::fs::FileType;
 use rustix::io::Errno;
 
 use super::errors::CliError;
@@ -37,6 +38,13 @@ pub(super) fn confirm_secret(remedy: &str) -> Result<(), CliError> {
         (None, Err(error)) => error.to_string(),
     };
     Err(CliError::failed(format!("cannot print the secret: {error}; {remedy}")))
+}
+
+/// Returns true if standard output is a device such as `/dev/null`, or was closed.
+pub(super) fn is_discarded() -> bool {
+    let stdout = std::io::stdout();
+    let kind = rustix::fs::fstat(&stdout).map(|found| FileType::from_raw_mode(found.st_mode));
+    kind == Ok(FileType::CharacterDevice) && !stdout.is_terminal()
 }
 
 /// Prints the heading of a table.

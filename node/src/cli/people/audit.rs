@@ -101,7 +101,9 @@ pub(in crate::cli) fn run(arguments: &AuditArguments) -> Result<(), CliError> {
             write_private(file, &bytes)
                 .map_err(|error| CliError::failed(format!("cannot write {name}: {error}")))?;
             let written = json!({"File": name, "Size": bytes.len()});
-            selection.target.report(&written, &format!("wrote {name}"));
+            if name != "/dev/stdout" {
+                selection.target.report(&written, &format!("wrote {name}"));
+            }
         }
     }
     Ok(())

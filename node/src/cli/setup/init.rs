@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use skep_cluster::disks::file_system::check_apart;
 use skep_cluster::encryption::AtRest;
+use skep_cluster::identity::KEY_NOT_EXPORTED_MARK;
 use skep_devices::durable_file;
 use skep_placement::profile::Profile;
 use zeroize::Zeroizing;
@@ -117,9 +118,15 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<(), CliError> {
         form(&config, options).await.map_err(|error| CliError::failed(error.to_string()))
     })?;
     print_summary(&formed, &config.file, generated.then_some(admin_password.as_str()));
-    output::confirm_secret(
-        "the cluster exists, so run `skep key export`, and later `skep user password admin`",
-    )?;
+    let remedy =
+        "the cluster exists, so run `skep key export`, and later `skep user password admin`";
+    if let Err(lost) = output::confirm_secret(remedy) {
+        let mark = config.node.data_dir.join(KEY_NOT_EXPORTED_MARK);
+        if let Err(error) = durable_file::write(&mark, b"", durable_file::MODE_SECRET) {
+            output::note(&format!("cannot record that the sheet is missing: {error}"));
+        }
+        return Err(lost);
+    }
     if arguments.encrypt {
         output::note(
             "the cluster is encrypted: if its key and this sheet are lost, so are all files",

@@ -78,6 +78,9 @@ pub(crate) fn run(arguments: &KeyArguments) -> Result<(), CliError> {
             );
             output::line(key.sheet().trim_end());
             output::confirm_secret("repeat the command")?;
+            if output::is_discarded() {
+                return Err(CliError::usage("cannot print the sheet: the output is discarded"));
+            }
             let mark = config.node.data_dir.join(KEY_NOT_EXPORTED_MARK);
             if mark.exists()
                 && let Err(error) = std::fs::remove_file(&mark)
