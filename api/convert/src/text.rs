@@ -32,10 +32,12 @@ impl TextExtent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TextEncoding(&'static Encoding);
 
-/// Decodes a whole file. Returns `None` if it is not text.
+/// Decodes a file whose encoding must not be guessed. Returns `None` unless it is valid UTF-8, or
+/// the encoding that its byte order mark names.
 #[must_use]
-pub fn decode_file(bytes: &[u8]) -> Option<String> {
-    Some(TextEncoding::detect(bytes, TextExtent::Whole)?.decode(bytes, TextExtent::Whole))
+pub fn decode_unicode(bytes: &[u8]) -> Option<String> {
+    let (text, _encoding, is_malformed) = UTF_8.decode(bytes);
+    (!is_malformed).then(|| text.into_owned())
 }
 
 impl TextEncoding {

@@ -179,8 +179,12 @@ async fn a_lock_out_is_undone(operator: &Operator) {
     let mut group = operator.json("policy show oidc-actions-policies");
     group["Policies"][0]["effect"] = json!("deny");
     let file = operator.0.folder().join("rules.json");
+    let put = format!("policy put {}", file.display());
+    std::fs::write(&file, b"{\"Name\": \"K\x9aln\"}").expect("the folder is writable");
+    assert!(operator.try_run(&put).unwrap_err().contains("save this file as UTF-8"));
     std::fs::write(&file, group.to_string()).expect("the folder is writable");
-    operator.run(&format!("policy put {}", file.display()));
+    operator.run(&put);
+    assert!(operator.try_run(&put).unwrap_err().contains("fetch it again"));
     assert!(operator.0.client(0).token().await.is_err(), "the administrator is locked out");
     operator.shows("policy show oidc-actions-policies", &["deny", "login"]);
     operator.refuses("policy delete missing", "no such policy group");

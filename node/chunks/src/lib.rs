@@ -6,6 +6,7 @@
 //!
 //! Invariants:
 //! - A write returns only after each of its chunks has a write quorum of durable shards.
+//!   `Code::write_quorum` in `placement` gives that number.
 //! - A read never returns a byte that failed a checksum.
 //! - Chunk records alone locate shards. The map only decides where new ones go.
 //! - A shard that a record may refer to is never deleted.

@@ -6,7 +6,8 @@
 //! [`upgrade`] raises the level, and [`status`] reports on all of it.
 //!
 //! Invariants:
-//! - Apart from joining, only a holder of one of the cluster's certificates can call a node.
+//! - Apart from joining, only a holder of one of the cluster's certificates can call a node
+//!   ([`rpc_server`]).
 //! - A folder opens only for the node and the cluster that it belongs to.
 //! - No node or device is retired while a chunk record or a quorum depends on it.
 //! - The status takes bounded time, and reports a node that does not answer as silent.

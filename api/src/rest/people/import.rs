@@ -100,7 +100,7 @@ pub(crate) async fn check_import(request: RestRequest) -> RestResult {
     } else {
         let encoding = chosen_encoding(&sent.encoding)?
             .or_else(|| TextEncoding::detect(&bytes, TextExtent::Whole))
-            .ok_or_else(|| malformed("this file is not text; save the sheet as CSV"))?;
+            .ok_or_else(|| malformed("this file is not text; save the sheet as CSV UTF-8"))?;
         encoding_name = encoding.name();
         encoding.decode(&bytes, TextExtent::Whole)
     };

@@ -8,7 +8,7 @@ use skep_metadata::wire::meta::v1::{
     identity_command,
 };
 use skep_placement::ids::GroupId;
-use skep_ports::error_code::Failure;
+use skep_ports::error_code::{ErrorCode, Failure};
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::request::context::RequestContext;
@@ -26,7 +26,14 @@ impl Service {
         let put = PutPolicyGroup { changed_at_was: group.changed_at, group: Some(group.clone()) };
         let what = Some(identity_command::What::PutPolicyGroup(put));
         let what = command::What::Identity(IdentityCommand { what });
-        let proposed = self.propose(&proof, GroupId::SYSTEM, what, context).await?;
+        let proposed = self.propose(&proof, GroupId::SYSTEM, what, context).await;
+        let proposed = proposed.map_err(|failure| match failure.code {
+            ErrorCode::AlreadyExists => Failure::new(
+                failure.code,
+                "this policy group exists already; fetch it again, and change that copy",
+            ),
+            _ => failure,
+        })?;
         Ok(PolicyGroupRecord { changed_at: proposed.done.number, ..group })
     }
 

@@ -3,7 +3,7 @@
 use proptest::prelude::{any, prop, prop_assert_eq};
 use proptest::test_runner::TestRunner;
 use serde_json::json;
-use skep_convert::text::{TextEncoding, TextExtent, decode_file};
+use skep_convert::text::{TextEncoding, TextExtent, decode_unicode};
 
 use crate::harness::Node;
 
@@ -18,14 +18,15 @@ fn unicode_survives_and_no_bytes_cause_a_panic() {
     let input = ("\\PC{0,40}", prop::collection::vec(any::<u8>(), 0..40));
     let run = TestRunner::deterministic().run(&input, |(text, bytes)| {
         for encoding in ["utf-8", "utf-16le", "utf-16be"] {
-            let read = decode_file(&encoded(&format!("\u{feff}{text}"), encoding));
+            let read = decode_unicode(&encoded(&format!("\u{feff}{text}"), encoding));
             prop_assert_eq!(read.as_ref(), Some(&text));
         }
         for end in 0..text.len() {
             let found = TextEncoding::detect(&text.as_bytes()[..end], TextExtent::Beginning);
             prop_assert_eq!(found, TextEncoding::named("utf-8"));
         }
-        let _text_or_not = decode_file(&bytes);
+        let _text_or_not = TextEncoding::detect(&bytes, TextExtent::Whole)
+            .map(|found| found.decode(&bytes, TextExtent::Whole));
         Ok(())
     });
     run.unwrap();

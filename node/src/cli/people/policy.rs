@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_convert::text::decode_file;
+use skep_convert::text::decode_unicode;
 
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
@@ -119,6 +119,9 @@ fn all(target: &RestTarget) -> Result<Vec<Value>, CliError> {
 }
 
 fn read(file: &Path) -> std::io::Result<Value> {
-    let text = decode_file(&std::fs::read(file)?);
-    Ok(serde_json::from_str(&text.ok_or_else(|| std::io::Error::other("this file is not text"))?)?)
+    // A rule on a wrongly guessed name would deny nothing.
+    let text = decode_unicode(&std::fs::read(file)?);
+    Ok(serde_json::from_str(
+        &text.ok_or_else(|| std::io::Error::other("save this file as UTF-8"))?,
+    )?)
 }
