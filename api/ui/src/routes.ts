@@ -1,5 +1,4 @@
 import type { Component } from 'svelte';
-import { watchOf } from './core/nodes.svelte';
 import Favourites from './files/Favourites.svelte';
 import Files from './files/Files.svelte';
 import Search from './files/Search.svelte';
@@ -20,26 +19,27 @@ export const screens: Record<string, () => Promise<{ default: Component }>> = {
   admin: () => import('./admin/Admin.svelte'),
 };
 
-/** Loads the other screens ahead, because scripts can only come from a node that may fail later. */
+/**
+ * Loads the other screens ahead, because scripts can only come from a node that may fail later.
+ *
+ * Invariant: a few files load at a time, so that the browser keeps connections for the person's
+ * requests. That is why the console, which imports the most, comes last.
+ */
 export async function preloadScreens(hasConsole: boolean) {
-  const wanted = Object.keys(screens).filter((name) => hasConsole || name !== 'admin');
+  const { admin, ...others } = screens;
   const loads: (() => Promise<unknown>)[] = [
-    ...wanted.map((name) => screens[name]),
     () => import('./sharing/LinkDialog.svelte'),
     () => import('./files/fields/library'),
     () => import('./people/ExternalDialog.svelte'),
     () => import('./upload/extract/ExtractDialog.svelte'),
     () => import('./sharing/AddToCellDialog.svelte'),
     () => import('./undo/Undo.svelte'),
-    () => import('./files/selection-download'),
     () => import('./files/preview/readers'),
     () => import('./files/preview/Archive.svelte'),
     () => import('./files/preview/markup'),
     () => import('./files/preview/markdown'),
+    ...Object.values(others),
   ];
-  for (const load of loads) {
-    const loaded = load().catch(() => {});
-    // On a slow line, they would take all of the browser's connections from the person's requests.
-    if (watchOf(location.origin).delayMs > 0) await loaded;
-  }
+  if (hasConsole) loads.push(() => import('./admin/operations/BackupState.svelte'), admin);
+  for (const load of loads) await load().catch(() => {});
 }

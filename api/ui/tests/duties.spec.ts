@@ -82,11 +82,7 @@ test('an administrator gives a duty, and pages through shares @long', async ({ p
   await page.goto('/admin/shares');
   await filterByOwner(page, ana);
   await expect(page.locator('tbody tr')).toHaveCount(50);
-  // The button does nothing while the filtered list loads.
-  await expect(async () => {
-    await press(page, 'Next page');
-    await expect(page.getByText('Page 2')).toBeVisible({ timeout: 1000 });
-  }).toPass();
+  await press(page, 'Next page');
   await chooseAction(page, 'oldest.txt', 'Edit link');
   await expect(page.getByRole('dialog')).toContainText('oldest.txt');
   await page.keyboard.press('Escape');

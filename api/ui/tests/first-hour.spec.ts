@@ -87,6 +87,16 @@ test('a first administrator gets to a colleague’s first upload @long', async (
   await press(page, 'Save email settings');
   expect((await saved).ok()).toBe(true);
 
+  await begin('Set up email');
+  await expect(page.getByText('Your account has no email address')).toBeVisible();
+  await inspect(page, 'own-address');
+  await press(page, 'Add address');
+  await submit(page, 'Save profile', {
+    Email: 'admin@example.org',
+    'Current password': admin.password,
+  });
+  await expect(page.getByText('Your account has no email address')).toBeHidden();
+
   await begin('Invite your colleagues');
   await chooseImport(
     page,

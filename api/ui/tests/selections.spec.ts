@@ -5,7 +5,6 @@ import JSZip from 'jszip';
 import { choose, folderWith, names } from './support/files';
 import { expect, signIn, test, type Client } from './support/fixture';
 import { inspect } from './support/inspect';
-import { waitForScripts } from './support/steps';
 
 const INVOICES = Array.from({ length: 60 }, (_, n) => `${n} März +&=% ${'x'.repeat(150)}.txt`);
 
@@ -49,7 +48,6 @@ test('another node serves them when the page’s own has failed @long', async ({
   cluster,
 }) => {
   await selectInvoices(page, admin);
-  await waitForScripts(page);
   await cluster.kill(0);
   await expectDownload(page);
 });

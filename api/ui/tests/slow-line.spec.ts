@@ -1,7 +1,6 @@
 import type { Page } from '@playwright/test';
 import { folderWith, names, row } from './support/files';
 import { expect, signIn, test } from './support/fixture';
-import { waitForScripts } from './support/steps';
 import { onDisk, upload } from './support/uploads';
 
 /** Delays every answer, and collects the page's probes and the origins of its other calls. */
@@ -31,7 +30,6 @@ test('with answers after 6 s, the page leaves only a frozen node @long', async (
   const folder = await folderWith(admin, { 'In/Deep/x': '', 'In/a': '' });
   await signIn(page, admin, `/f/${folder}`);
   await expect(names(page)).toHaveText(['In']);
-  await waitForScripts(page);
   const seen = await slowDown(page, 6000);
   await row(page, 'In').dblclick();
   await expect(names(page)).toHaveText(['Deep', 'a']);

@@ -1,5 +1,6 @@
 import { t } from '../language/language';
 import { refusalText } from '../language/server';
+import { workspaceOf } from './session.svelte';
 
 /** The body of a refusal. */
 export interface RestError {
@@ -43,12 +44,20 @@ export class ApiError extends Error {
 export const hasCode = (error: unknown, ...codes: string[]) =>
   error instanceof ApiError && codes.includes(error.code);
 
+/** Begins each path with the name of its workspace or cell, as the rest of the page does. */
+const withLabels = (text: string) =>
+  text.replace(
+    /^[\w-]+(?=[/:@])|(?<=[\s"“„(])[\w-]+(?=\/)/g,
+    (slug) => workspaceOf(slug)?.label ?? slug,
+  );
+
 /** Returns a sentence for people. A leading path keeps its spelling. */
 export function messageOf(error: unknown): string {
   if (error instanceof TypeError) return t`The server can't be reached. Check your connection.`;
   const message = error instanceof Error ? error.message : String(error);
   const text = error instanceof ApiError ? refusalText(error.code, message) : message;
-  return text
-    .replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase())
-    .replace(/[^.。]$/, '$&.');
+  return withLabels(text.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase())).replace(
+    /[^.。]$/,
+    '$&.',
+  );
 }

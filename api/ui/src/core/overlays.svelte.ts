@@ -89,15 +89,18 @@ export function openMenu(
   overlays.menu = { label, groups: groups.filter((group) => group.length), x, y };
 }
 
-export async function copyText(text: string) {
+export async function copyText(text: string, said = t`Copied`) {
   try {
     await navigator.clipboard.writeText(text);
-    toast(t`Copied`);
+    toast(said);
   } catch {
     // Plain HTTP has no clipboard.
     prompt(t`Copy this text:`, text);
   }
 }
+
+export const copyPrivateLink = (url: string) =>
+  copyText(url, t`Copied. It opens only for people who have access.`);
 
 /** Returns true if a key is meant for a field, a dialog or a menu, and so is no shortcut. */
 export const isTyping = (event: KeyboardEvent) =>

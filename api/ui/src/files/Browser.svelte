@@ -11,7 +11,7 @@
   import { commandsFor, isInBin, paste, putOnClipboard } from './commands';
   import { dropTarget } from './drag';
   import { needsOffice, openInOffice } from './editor/office';
-  import { locationOf, shortLocationOf, type Item } from './item';
+  import { isChangeable, locationOf, shortLocationOf, type Item } from './item';
   import ItemList from './list/ItemList.svelte';
   import { beginVisit } from './list/place';
   import type { Listing } from './listing';
@@ -106,10 +106,11 @@
     const chosen = selection.items;
     if (ctrlKey || metaKey) {
       const canTake = chosen.length > 0 && !getSelection()?.toString();
+      const canCut = canTake && (listing ? writable : chosen.every(isChangeable));
       return {
         a: () => selection.set(items),
         c: canTake && (() => putOnClipboard(chosen, 'copy')),
-        x: canTake && writable && (() => putOnClipboard(chosen, 'move')),
+        x: canCut && (() => putOnClipboard(chosen, 'move')),
         v: writable && (() => paste({ path: writable, id: listing?.folder.id })),
       }[key];
     }
@@ -170,10 +171,20 @@
   {/if}
   {#if selection.items.length > 0}
     <div class="picked" role="toolbar" aria-label={t`Selection`}>
-      <span class="grow clip">
-        <b class="strong">{t`${formatNumber(selection.items.length)} selected`}</b>{bytes
-          ? ` · ${formatBytes(bytes)}`
-          : ''}
+      <span class="grow line">
+        <span class="clip">
+          <b class="strong">{t`${formatNumber(selection.items.length)} selected`}</b>{bytes
+            ? ` · ${formatBytes(bytes)}`
+            : ''}
+        </span>
+        {#if selection.items.length < items.length && !paging}
+          <button
+            class="linkish textlink all"
+            onclick={() => runFromBar(() => selection.set(items))}
+          >
+            {t`Select all`}
+          </button>
+        {/if}
       </span>
       {#each groups.flat().filter(({ short }) => short) as { short, icon, run } (short)}
         <button
@@ -213,6 +224,12 @@
     flex: 1;
     flex-direction: column;
     min-block-size: 0;
+  }
+  .all {
+    flex: none;
+    min-block-size: 24px;
+    color: var(--text);
+    font: inherit;
   }
   main:global(.is-drop-target) {
     border-radius: var(--radius-3);

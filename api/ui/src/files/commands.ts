@@ -1,7 +1,13 @@
 // The one table of commands behind the menu, the selection bar and the keyboard.
 
 import { del, encodePath } from '../core/api';
-import { confirm, copyText, openDialog, toast, type MenuEntry } from '../core/overlays.svelte';
+import {
+  confirm,
+  copyPrivateLink,
+  openDialog,
+  toast,
+  type MenuEntry,
+} from '../core/overlays.svelte';
 import { itemUrl, navigate } from '../core/router.svelte';
 import { session, workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
@@ -11,7 +17,6 @@ import { openLinkDialog } from '../sharing/link-dialog';
 import ShareDialog from '../sharing/ShareDialog.svelte';
 import { undoUrl } from '../undo/address';
 import { chooseNewVersion } from '../upload/new-version';
-import { download } from './content';
 import MoveDialog from './dialogs/MoveDialog.svelte';
 import NameDialog from './dialogs/NameDialog.svelte';
 import { edit, isEditable } from './editor/commands';
@@ -22,9 +27,11 @@ import {
   deletedFrom,
   describe,
   extensionOf,
+  isChangeable,
   isFavourite,
   isWithin,
   lockedBy,
+  outermost,
   parentOf,
   RECYCLE_BIN,
   type Item,
@@ -32,6 +39,7 @@ import {
 import type { Listing } from './listing';
 import * as operations from './operations';
 import { recycle, restoreRecycled } from './recycling';
+import { downloadSelection } from './selection-download';
 import RestoreDialog from './time/RestoreDialog.svelte';
 import * as transfer from './transfer';
 
@@ -100,11 +108,8 @@ function lookCommands(items: Item[], { listing, open }: CommandContext): Command
       label: t`Download`,
       short: t`Download`,
       icon: 'download',
-      when: isOne || listing,
-      run: async () =>
-        isEverything || isOne
-          ? download(isEverything ? [listing.folder] : items)
-          : (await import('./selection-download')).downloadSelection(items),
+      when: true,
+      run: () => downloadSelection(isEverything ? [listing.folder] : outermost(items)),
     },
   ];
 }
@@ -131,7 +136,7 @@ function shareCommands(items: Item[]): Command[] {
       label: t`Copy link`,
       icon: 'link',
       when: isOne,
-      run: () => copyText(`${location.origin}/item/${item.id}`),
+      run: () => copyPrivateLink(`${location.origin}/item/${item.id}`),
     },
   ];
 }
@@ -152,14 +157,14 @@ function changeCommands(items: Item[], listing?: Listing): Command[] {
       label: t`Rename`,
       icon: 'edit',
       keys: 'F2',
-      when: canEditOne && listing?.canEdit,
+      when: canEditOne && canEdit(items, listing),
       run: () => openDialog(NameDialog, { title: t`Rename`, action: t`Rename`, item, save }),
     },
     {
       label: t`Move…`,
       short: t`Move`,
       icon: 'move',
-      when: listing?.canEdit,
+      when: canEdit(items, listing),
       run: () => chooseTarget('move', items),
     },
     { label: t`Copy…`, icon: 'copy', when: true, run: () => chooseTarget('copy', items) },
@@ -217,9 +222,14 @@ function panelCommands(items: Item[], { showPanel }: CommandContext): Command[] 
 }
 
 function deleteCommand(items: Item[], listing?: Listing): Command {
-  const isFinal = isInBin(listing) || items[0].deletion || workspaceOf(items[0].path)?.skipRecycle;
-  const label = isFinal ? t`Delete permanently` : t`Delete`;
-  const run = () => (isFinal ? confirmDeletion(items) : recycle(items, listing!.root!));
+  const isFinal = ({ deletion, path }: Item) =>
+    isInBin(listing) || !!deletion || !!workspaceOf(path)?.skipRecycle;
+  const label = items.every(isFinal) ? t`Delete permanently` : t`Delete`;
+  async function run() {
+    const parts = Map.groupBy(outermost(items), isFinal);
+    if (parts.has(true) && !(await confirmDeletion(parts.get(true)!))) return;
+    if (parts.has(false)) await recycle(parts.get(false)!);
+  }
   return {
     label,
     short: label,
@@ -232,7 +242,7 @@ function deleteCommand(items: Item[], listing?: Listing): Command {
 }
 
 const canEdit = (items: Item[], listing?: Listing) =>
-  listing?.canEdit ?? items.every(({ deletion }) => deletion?.canEdit);
+  listing?.canEdit ?? items.every((item) => item.deletion?.canEdit ?? isChangeable(item));
 
 const binCommands = (items: Item[], listing?: Listing): Command[] => [
   {
@@ -274,6 +284,7 @@ export function askForFolder(parent: string) {
   openDialog(NameDialog, { title: t`New folder`, action: t`Create folder`, save });
 }
 
+/** Returns false if the person has cancelled. */
 export async function confirmDeletion(items: Item[]) {
   const question = {
     title: t`Delete ${describe(items)} permanently?`,
@@ -281,7 +292,9 @@ export async function confirmDeletion(items: Item[]) {
     action: t`Delete permanently`,
     danger: true,
   };
-  if (await confirm(question)) await operations.deletePermanently(items);
+  const agrees = await confirm(question);
+  if (agrees) await operations.deletePermanently(items);
+  return agrees;
 }
 
 async function unlock(item: Item) {

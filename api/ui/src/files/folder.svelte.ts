@@ -6,9 +6,6 @@ import { list, stat, STRETCH_ITEMS, WHOLE_ITEMS_MAX, type Listing } from './list
 const LARGE_ITEMS = 2000;
 const REDRAW_MS = 2000;
 
-/** The root of the folder that was shown last. The left column shows its usage. */
-export const shown = $state({ root: '' });
-
 /** A listing that keeps itself up to date. An outage leaves the last known rows in place. */
 export class LiveFolder {
   listing = $state.raw<Listing>();
@@ -76,7 +73,6 @@ export class LiveFolder {
       signal.throwIfAborted();
       [this.listing, this.error] = [listing, undefined];
       this.listedAt = Date.now() / 1000;
-      if (listing.root) shown.root = listing.root;
     } catch (error) {
       if (signal.aborted) return;
       const isRefused = error instanceof ApiError && [403, 404, 410].includes(error.status);

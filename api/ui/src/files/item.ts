@@ -48,6 +48,15 @@ export const nameOf = (path: string) => path.slice(path.lastIndexOf('/') + 1);
 export const parentOf = (path: string) => path.split('/').slice(0, -1).join('/');
 export const isWithin = (path: string, folder: string) => `${path}/`.startsWith(`${folder}/`);
 
+/** Returns the folder at most one level below the workspace that an item is in. */
+export const topFolderOf = ({ path }: Item) => parentOf(path).split('/', 2).join('/');
+
+/** Leaves out the items that are inside another one, because they go along with it. */
+export function outermost(items: Item[]) {
+  const folders = new Set(items.filter(({ isFolder }) => isFolder).map(({ path }) => path));
+  return items.filter(({ path }) => !trailOf(parentOf(path)).some((above) => folders.has(above)));
+}
+
 /** Returns the path under which the server finds the item at its instant. */
 export const pathInTime = ({ path, at }: Pick<Item, 'path' | 'at'>) =>
   at ? path.replace(/^[^/]*/, (slug) => `${slug}@${at}`) : path;
@@ -120,6 +129,10 @@ export const kindOf = (item: { name: string; isFolder?: boolean }) =>
 
 export const iconOfWorkspace = ({ isCell, isPersonal }: Workspace) =>
   isCell ? 'cell' : isPersonal ? 'home' : 'workspace';
+
+/** Says whether an item can be moved or deleted, for lists that are not of one folder. */
+export const isChangeable = ({ path, at }: Item) =>
+  !at && !!parentOf(path) && !path.split('/').includes(RECYCLE_BIN) && !!workspaceOf(path)?.canEdit;
 
 /** Only its owner shares the items of a cell, and external people share nothing. */
 export function canShare({ path, at }: Item) {

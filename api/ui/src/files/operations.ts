@@ -6,7 +6,7 @@ import type { Schema } from '../core/schema';
 import { t } from '../language/language';
 import { Consent } from '../sharing/publishing';
 import { changed } from './changes';
-import { describe, nameOf, parentOf, splitName, type Item } from './item';
+import { describe, nameOf, parentOf, splitName, topFolderOf, type Item } from './item';
 import { ifMissing, stat } from './listing';
 import { whileSaving, type Forecast } from './pending';
 
@@ -23,8 +23,8 @@ export async function change(
 ) {
   try {
     await whileSaving(items, { text, forecast }, async () => {
-      // A request stays within one datasource, and each recycle bin may be in another.
-      for (const group of Map.groupBy(items, ({ deletion }) => deletion?.root).values())
+      // A request stays within one datasource, and each root of a workspace may be in another.
+      for (const group of Map.groupBy(items, topFolderOf).values())
         for (let from = 0; from < group.length; from += PATHS_PER_REQUEST)
           await send(group.slice(from, from + PATHS_PER_REQUEST));
     });

@@ -5,20 +5,39 @@ import { toast } from '../core/overlays.svelte';
 import { t } from '../language/language';
 import { Consent } from '../sharing/publishing';
 import { changed } from './changes';
-import { deletedFrom, describe, parentOf, RECYCLE_BIN, trailOf, type Item } from './item';
+import {
+  deletedFrom,
+  describe,
+  parentOf,
+  RECYCLE_BIN,
+  topFolderOf,
+  trailOf,
+  type Item,
+} from './item';
 import { list } from './listing';
 import { change, remove } from './operations';
 import { moveEach } from './transfer';
 
-export async function recycle(items: Item[], root: string) {
+export async function recycle(items: Item[]) {
   await remove(items, false);
   toast(t`${describe(items)} moved to the recycle bin`, async () => {
     // The bin renames items whose names it already has, so find them by id.
     const ids = new Set(items.map(({ id }) => id));
-    const bin = await list(`${root}/${RECYCLE_BIN}`);
-    await restoreRecycled(bin.items.filter(({ id }) => ids.has(id)));
-    changed(root);
+    const roots = await rootsOf(items);
+    const bins = await Promise.all(roots.map((root) => list(`${root}/${RECYCLE_BIN}`)));
+    await restoreRecycled(bins.flatMap((bin) => bin.items).filter(({ id }) => ids.has(id)));
+    roots.forEach(changed);
   });
+}
+
+/** Returns the folders that hold the items' bins. In a workspace of several roots, each has one. */
+async function rootsOf(items: Item[]) {
+  const roots: string[] = [];
+  for (const [slug, some] of Map.groupBy(items, ({ path }) => trailOf(path)[0])) {
+    const { root } = await list(slug, { range: { skip: 0, limit: 1 } });
+    roots.push(...(root ? [root] : new Set(some.map(topFolderOf))));
+  }
+  return roots;
 }
 
 const restore = (items: Item[]) =>
@@ -30,7 +49,7 @@ const restore = (items: Item[]) =>
 function inRestoreOrder(items: Item[]) {
   const depthOf = (item: Item) => deletedFrom(item).split('/').length;
   const sorted = items.toSorted((one, other) => depthOf(one) - depthOf(other));
-  return [...Map.groupBy(sorted, ({ deletion }) => deletion?.root).values()].flat();
+  return [...Map.groupBy(sorted, topFolderOf).values()].flat();
 }
 
 export async function restoreRecycled(chosen: Item[]) {

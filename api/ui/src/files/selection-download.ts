@@ -1,5 +1,4 @@
-// Downloads a selection whose names do not fit into an address. The browser posts them as a form,
-// and streams the answer to its disk.
+// Downloads any selection. The first script contains this, because its node may fail at any time.
 
 import { query, request, saveBlob } from '../core/api';
 import { ApiError, type RestError } from '../core/errors';
@@ -12,11 +11,45 @@ import { parentOf, pathInTime, type Item } from './item';
 
 /** The size of a selection that is sure to fit into a signed path. */
 const ADDRESS_BYTES = 4000;
+/** The length of a query that proxies are sure to pass on. */
+const QUERY_BYTES = 7000;
 const PROBE_WAIT_MS = 2000;
+const ZIP_NAME = 'files.zip';
 let frames = 0;
 
-/** Saves several items of one folder as a zip archive. */
 export async function downloadSelection(items: Item[]) {
+  if (items.length === 1) return download(items);
+  const folders = new Set(items.map(({ path }) => parentOf(path)));
+  if (folders.size === 1 && !folders.has('')) return downloadMembers(items);
+  toast(t`Preparing the download…`);
+  // Only the members of one folder have a signed address, so these archives are collected first.
+  for (const some of inArchives(items)) {
+    if (some.length === 1) await download(some);
+    else
+      saveBlob(await (await request('GET', `/a/skep/archive?${queryOf(some)}`)).blob(), ZIP_NAME);
+  }
+}
+
+const queryOf = (items: Item[]) =>
+  String(new URLSearchParams(items.map((item) => ['path', pathInTime(item)])));
+
+/** Divides items among as few archives as have distinct names and a short enough address. */
+function inArchives(items: Item[]) {
+  const archives: Item[][] = [];
+  for (const item of items) {
+    const fitting = archives.find(
+      (some) =>
+        some.every(({ name }) => name !== item.name) &&
+        queryOf([...some, item]).length <= QUERY_BYTES,
+    );
+    if (fitting) fitting.push(item);
+    else archives.push([item]);
+  }
+  return archives;
+}
+
+/** Saves items of one folder as a zip archive. Names that fit into no address are posted. */
+async function downloadMembers(items: Item[]) {
   const folder = pathInTime({ ...items[0], path: parentOf(items[0].path) });
   const names = items.map(({ name }) => name);
   if (new Blob([JSON.stringify([folder, names])]).size <= ADDRESS_BYTES) return download(items);
@@ -31,7 +64,7 @@ export async function downloadSelection(items: Item[]) {
     headers: { 'content-type': 'application/x-www-form-urlencoded' },
     onlyReads: true,
   });
-  saveBlob(await answer.blob(), 'files.zip');
+  saveBlob(await answer.blob(), ZIP_NAME);
 }
 
 const isOwnNodeUp = async () =>

@@ -11,7 +11,7 @@ import { t } from '../language/language';
 import { Consent } from '../sharing/publishing';
 import { changed } from './changes';
 import { Plan, planFor, type Arrival, type Clash } from './clashes';
-import { describe, labelOf, nameOf, parentOf, pathInTime, type Item } from './item';
+import { describe, labelOf, nameOf, outermost, parentOf, pathInTime, type Item } from './item';
 import { list, stat } from './listing';
 import { batchIfSame, change, endOfJob, freePath, leaves, remove, runJob } from './operations';
 import { whileSaving } from './pending';
@@ -33,11 +33,11 @@ export async function targetAt(path: string): Promise<Target> {
 }
 
 export function move(chosen: Item[], target: Target) {
-  const items = chosen.filter(({ path }) => parentOf(path) !== target.path);
+  const items = outermost(chosen).filter(({ path }) => parentOf(path) !== target.path);
   return transfer('move', items, target);
 }
 
-export const copy = (items: Item[], target: Target) => transfer('copy', items, target);
+export const copy = (items: Item[], target: Target) => transfer('copy', outermost(items), target);
 
 /** Moves each item to a path of its own. */
 export const moveEach = (arrivals: Arrival[]) =>

@@ -69,10 +69,13 @@ export function describeAccess(access: Access) {
   const isInCell =
     access.workspaces.some(({ isCell }) => isCell) ||
     access.shares.some((share) => !isLink(share) && !hasEnded(share));
+  const isShared = isInCell || access.isInPublicBucket || hasOpenLink(access);
   return [
     hasOpenLink(access) && t`A public link gives access.`,
     access.isInPublicBucket && t`This is in a public S3 bucket.`,
-    ...access.workspaces.filter(({ isCell }) => !isCell).map(audienceOf),
+    ...access.workspaces
+      .filter(({ isCell, isPersonal }) => !isCell && !(isPersonal && isShared))
+      .map(audienceOf),
     isInCell && t`The members of a cell have access.`,
     !access.isComplete && t`Not all shares could be checked.`,
   ]

@@ -6,8 +6,7 @@
   import { openDialog } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
   import { route } from '../core/router.svelte';
-  import { session, workspaceOf } from '../core/session.svelte';
-  import { shown } from '../files/folder.svelte';
+  import { session } from '../core/session.svelte';
   import { iconOfWorkspace } from '../files/item';
   import { t } from '../language/language';
   import ShareDialog from '../sharing/ShareDialog.svelte';
@@ -26,7 +25,6 @@
     const { shares } = await listShares({ ShareType: 'CELLS', Limit: CELLS_MAX }, signal);
     return new Map(shares.map((cell) => [cell.Uuid, isLink(cell) ? 0 : (cell.People ?? 0)]));
   });
-  const root = $derived(workspaceOf(shown.root) ? shown.root : session.workspaces[0]?.slug);
   const isOpen = (section: string) => !preferences.closedSections.includes(section);
 </script>
 
@@ -94,7 +92,7 @@
   {#if connection.origin !== location.origin}
     <span>{t`Continuing through ${new URL(connection.origin).host}`}</span>
   {/if}
-  <Usage workspace={workspaceOf(root ?? '')}>
+  <Usage workspace={session.workspaces.find(({ isPersonal }) => isPersonal)}>
     <span class={['live', !live.connected && 'live-lost']}>
       {live.connected ? t`Live` : t`Connecting`}
     </span>

@@ -115,7 +115,7 @@
   {const plan = $derived(preview.value)}
   <UndoSummary report={plan} isStale={preview.loading}>
     {#if (plan.Created || recyclesNew) && !choice.credential?.startsWith('undo:')}<Checkbox
-        label={t`Also move what was added to the recycle bin`}
+        label={t`Also remove the new files`}
         hint={plural(plan.Created, 'item')}
         bind:checked={recyclesNew}
       />{/if}

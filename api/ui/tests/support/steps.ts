@@ -39,9 +39,3 @@ export async function say(page: Page, text: string) {
   await page.locator('.say textarea').fill(text);
   await page.keyboard.press('Enter');
 }
-
-/** Waits until the page has loaded its other scripts ahead, and so no longer needs its node. */
-export async function waitForScripts(page: Page) {
-  const loaded = () => performance.getEntriesByType('resource').map(({ name }) => name);
-  await expect.poll(async () => String(await page.evaluate(loaded))).toContain('/markdown-');
-}

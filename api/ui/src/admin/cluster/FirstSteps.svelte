@@ -9,6 +9,7 @@
   import { t } from '../../language/language';
   import { isMailOn } from '../../people/invitations';
   import Icon from '../../ui/Icon.svelte';
+  import { lacksAddress, readOwnAccount } from '../people/accounts';
   import { countSignedIn } from '../people/newcomers';
   import type { Overview } from './cluster';
 
@@ -19,12 +20,18 @@
 
   const setup = liveResource(async (signal) => {
     if (isHidden) return undefined;
-    const [hasMail, signedIn, { Factors }] = await Promise.all([
+    const [hasMail, account, signedIn, { Factors }] = await Promise.all([
       isMailOn(signal),
+      readOwnAccount(signal),
       countSignedIn(signal),
       get<Schema<'FactorList'>>('/a/skep/factors', { signal }),
     ]);
-    return { hasMail, hasPeople: signedIn > 1, hasFactor: Factors.length > 0 };
+    return {
+      hasMail,
+      hasAddress: !lacksAddress(account),
+      hasPeople: signedIn > 1,
+      hasFactor: Factors.length > 0,
+    };
   });
   const { last_success_at: backedUpAt, schedule } = $derived(overview.status.backup);
   const steps = $derived([
@@ -36,11 +43,13 @@
       why: t`People see the name when they sign in.`,
     },
     {
-      isDone: setup.value?.hasMail,
+      isDone: setup.value?.hasMail && setup.value.hasAddress,
       icon: 'mail',
       href: '/admin/settings?form=mail',
       label: t`Set up email`,
-      why: t`Invitations and password resets need it.`,
+      why: setup.value?.hasMail
+        ? t`Your own account has no address yet.`
+        : t`Invitations and password resets need it.`,
     },
     {
       isDone: setup.value?.hasPeople,

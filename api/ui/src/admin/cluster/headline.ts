@@ -67,5 +67,5 @@ export function consequenceOf({ status, tolerance }: Overview) {
     return t`Some files may be unreadable right now.`;
   if (tolerance.pools.some(({ now, healthy }) => now !== healthy))
     return t`Files remain available, with less protection.`;
-  return t`All files are available.`;
+  return t`No file is lost.`;
 }

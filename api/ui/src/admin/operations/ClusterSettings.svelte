@@ -15,6 +15,7 @@
   import FaceFields from './FaceFields.svelte';
   import LogoField from './LogoField.svelte';
   import NodeSetups from './NodeSetups.svelte';
+  import OwnAddress from './OwnAddress.svelte';
   import SettingsForm from './SettingsForm.svelte';
 
   const SHARING_LIMITS = [
@@ -134,6 +135,7 @@
 
   <SettingsForm title={t`Email`} action={t`Save email settings`} path="/a/skep/mail">
     {#snippet fields(mail: Schema<'MailSettingsMessage'>)}
+      <OwnAddress />
       <div class="three">
         <TextField
           label={t`SMTP server`}

@@ -185,7 +185,7 @@
         {#if offersInvitations}{t`Next, you can invite the new people by email.`}{/if}
       </Outcome>{/if}
     {#if newcomers.length && mail.value === false}<MailIsOff />{/if}
-    <ImportRows {rows} existing={checked.Existing} />
+    <ImportRows {rows} missingGroups={groups} existing={checked.Existing} />
   {/if}
   {#snippet footer()}
     <span class="small soft" role="status">

@@ -7,7 +7,12 @@
 
   type Row = Schema<'skepCheckedImportRow'>;
 
-  let { rows, existing }: { rows: Row[]; existing: Schema<'skepImportedAccount'>[] } = $props();
+  interface Props {
+    rows: Row[];
+    existing: Schema<'skepImportedAccount'>[];
+    missingGroups: string[];
+  }
+  let { rows, existing, missingGroups }: Props = $props();
 
   const accounts = $derived(new Map(existing.map((account) => [account.Line, account])));
 
@@ -29,7 +34,11 @@
   const weightOf = (row: Row) =>
     (row.Problem ? 8 : 0) + (accounts.get(row.Line)?.GetsAddress ? 4 : 0) + changesOf(row);
 
+  const awaitsGroup = ({ Problem }: Row) =>
+    missingGroups.some((path) => Problem?.startsWith(`the user group ${path}:`));
+
   function outcomeOf(row: Row) {
+    if (awaitsGroup(row)) return t`New group`;
     if (row.Problem) return messageOf(new ApiError(400, { Detail: row.Problem }));
     if (row.CreateOnly) return row.Password ? t`New, with a password` : t`New, without a password`;
     if (!changesOf(row)) return t`No change`;
@@ -52,7 +61,7 @@
           </span>{/if}
       </td>
     {/each}
-    <td class={{ wrong: row.Problem }}>{outcomeOf(row)}</td>
+    <td class={{ wrong: row.Problem && !awaitsGroup(row) }}>{outcomeOf(row)}</td>
   {/snippet}
 </Table>
 

@@ -3,12 +3,13 @@
   import { liveResource } from '../../core/changes.svelte';
   import { openDialog } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
-  import { navigate } from '../../core/router.svelte';
+  import { navigate, route } from '../../core/router.svelte';
   import type { Schema } from '../../core/schema';
   import { session } from '../../core/session.svelte';
   import { t } from '../../language/language';
-  import { partyOf, PROFILES, type User } from '../../people/contacts';
+  import { listRoles, partyOf, PROFILES, type User } from '../../people/contacts';
   import PartyName from '../../people/PartyName.svelte';
+  import Chip from '../../ui/Chip.svelte';
   import Icon from '../../ui/Icon.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import Pager from '../../ui/Pager.svelte';
@@ -30,17 +31,27 @@
   import PersonDialog from './PersonDialog.svelte';
   import PersonPanel from './PersonPanel.svelte';
 
+  const group = $derived(route.query.get('group') ?? '');
+  const role = $derived(route.query.get('role') ?? '');
   let search = $state('');
   let offset = $state(0);
   let chosenId = $state<string>();
 
-  const people = liveResource((signal) => findPeople(search, offset, signal));
+  const people = liveResource((signal) => findPeople(search, offset, signal, { group, role }));
+  const roles = liveResource(async (signal) => (role ? listRoles(signal) : []));
+  const roleName = $derived(roles.value?.find(({ Uuid }) => Uuid === role)?.Label ?? '…');
   const connectors = liveResource(listConnectors);
   // The server reads all homes for this, so it does not follow every change of an account.
   const ownerless = resource((signal) =>
     get<Schema<'skepOwnerlessHomes'>>('/a/skep/ownerless-homes', { signal }),
   );
   const chosen = $derived(people.value?.Users.find(({ Uuid }) => Uuid === chosenId));
+
+  $effect(() => {
+    if (group || role) return () => (offset = 0);
+  });
+
+  const showAll = () => navigate('/admin/people');
 
   function menu(user: User) {
     const name = partyOf(user).Label;
@@ -99,21 +110,29 @@
     </button><button class="btn btn-main" onclick={() => openDialog(PersonDialog, {})}>
       <Icon name="person-add" />{t`New person`}
     </button>{/snippet}
-  <label class="search">
-    <Icon name="filter" small /><input
-      aria-label={t`Filter people`}
-      placeholder={t`Filter by name or username`}
-      bind:value={search}
-      oninput={() => (offset = 0)}
-    />
-  </label>
+  <div class="line wrap">
+    <label class="search grow">
+      <Icon name="filter" small /><input
+        aria-label={t`Filter people`}
+        placeholder={t`Filter by name or username`}
+        bind:value={search}
+        oninput={() => (offset = 0)}
+      />
+    </label>
+    {#if group}<Chip
+        icon="people"
+        label={t`In ${group.slice(1)} and its subgroups`}
+        onremove={showAll}
+      />{/if}
+    {#if role}<Chip icon="tag" label={t`With the role ${roleName}`} onremove={showAll} />{/if}
+  </div>
   <Loaded resource={people}>
     {#snippet children({ Users, Total })}
       <Table
         label={t`People`}
         columns={[t`Name`, t`Username`, t`Profile`, t`Group`, t`Roles and teams`, t`Last sign-in`]}
         rows={Users}
-        empty={t`Nobody matches “${search}”.`}
+        empty={search ? t`Nobody matches “${search}”.` : t`There are no members.`}
         {menu}
       >
         {#snippet cells(user)}
@@ -149,3 +168,9 @@
       user={chosen}
       onclose={() => (chosenId = undefined)}
     />{/key}{/if}
+
+<style>
+  .search {
+    flex-basis: 200px;
+  }
+</style>

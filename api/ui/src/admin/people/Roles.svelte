@@ -11,7 +11,7 @@
   import Table from '../../ui/Table.svelte';
   import { skep } from '../calls';
   import { asking, editing } from '../menu';
-  import { findGroups, type Group } from './accounts';
+  import { findGroups, membersUrl, type Group } from './accounts';
   import { DUTY_NAMES } from './duties';
   import GroupDialog from './GroupDialog.svelte';
   import RoleDialog from './RoleDialog.svelte';
@@ -57,6 +57,10 @@
   {#if isApart}<span class="soft small">{t`kept apart`}</span>{/if}
 {/snippet}
 
+{#snippet members(href: string)}
+  <td><a class="textlink" {href}>{t`Show people`}</a></td>
+{/snippet}
+
 <Screen
   title={t`Groups and roles`}
   subtitle={t`A person is in one group and can have many roles. Both can be given access to workspaces.`}
@@ -75,7 +79,7 @@
       {#snippet children(rows)}
         <Table
           label={t`Groups`}
-          columns={[t`Group`]}
+          columns={[t`Group`, t`Members`]}
           {rows}
           menu={groupMenu}
           empty={t`There are no groups yet.`}
@@ -86,7 +90,7 @@
                 {path.slice(start)}
               </b>
               {@render apart(KeepApart)}
-            </td>{/snippet}
+            </td>{@render members(membersUrl({ group: path }))}{/snippet}
         </Table>
       {/snippet}
     </Loaded>
@@ -97,7 +101,7 @@
       {#snippet children(rows)}
         <Table
           label={t`Roles`}
-          columns={[t`Role`, t`Duties`, t`Automatic for`, t`Order`]}
+          columns={[t`Role`, t`Duties`, t`Automatic for`, t`Order`, t`Members`]}
           {rows}
           menu={roleMenu}
           empty={t`There are no roles yet.`}
@@ -111,7 +115,7 @@
               {formatList(role.AutoApplies.map((profile) => PROFILES[profile] ?? profile)) || '–'}
             </td><td>
               {role.ForceOverride ? t`Overrides personal access` : t`Overrides groups`}
-            </td>{/snippet}
+            </td>{@render members(membersUrl({ role: role.Uuid }))}{/snippet}
         </Table>
       {/snippet}
     </Loaded>

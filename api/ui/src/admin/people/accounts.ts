@@ -1,20 +1,35 @@
-import { query } from '../../core/api';
+import { get, query } from '../../core/api';
 import { formatWhen } from '../../core/format';
 import { debounced } from '../../core/forms';
 import type { Schema } from '../../core/schema';
+import { session } from '../../core/session.svelte';
 import { t } from '../../language/language';
-import type { User, UserPage } from '../../people/contacts';
+import { userPath, type User, type UserPage } from '../../people/contacts';
 
 /** The lock that keeps a person from signing in. */
 export const DISABLED = 'logout';
 
 export const locksOf = (user?: User): string[] => JSON.parse(user?.Attributes.locks || '[]');
 
+export const readOwnAccount = (signal: AbortSignal) =>
+  get<User>(userPath(session.user.login), { signal });
+
+/** Leaves out an account that a connector manages, because it cannot be given an address here. */
+export const lacksAddress = ({ Attributes }: User) =>
+  !Attributes.email && !Attributes['skep:connector'];
+
 export const PAGE_SIZE = 50;
 
+/** The people in the group at a path or below it, or those who have the role with an id. */
+type Members = { group?: string; role?: string };
+
+export const membersUrl = (of: Members) => `/admin/people?${new URLSearchParams(of)}`;
+
 /** Returns a page of the people whose name, login or address has the words. */
-export function findPeople(Words: string, Offset: number, signal: AbortSignal) {
-  const Queries = [{ Words, NodeType: 'USER' }];
+export function findPeople(Words: string, Offset: number, signal: AbortSignal, among?: Members) {
+  const Queries = [
+    { Words, NodeType: 'USER', GroupPath: among?.group, Recursive: true, HasRole: among?.role },
+  ];
   return debounced<UserPage>('/a/user', { Queries, Offset, Limit: PAGE_SIZE }, signal);
 }
 

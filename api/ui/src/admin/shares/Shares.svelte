@@ -12,7 +12,7 @@
   import Table from '../../ui/Table.svelte';
   import Tabs from '../../ui/Tabs.svelte';
   import State from '../State.svelte';
-  import { actionsOn, exportShares, readPage, type Page, type ShareRow } from './report';
+  import { actionsOn, exportShares, readPageAt, type Page, type ShareRow } from './report';
 
   const NAMES_MAX = 3;
   const TYPES = [
@@ -30,11 +30,16 @@
     NoEnd: false,
     WithExternals: false,
   });
-  /** The cursors that have led to this page. Another filter starts again at the first. */
-  let cursors = $derived(JSON.stringify(filter) ? ([] as string[]) : []);
+  /** Another filter starts again at the first page. */
+  let position = $derived({ filter: { ...filter }, index: 0, cursors: [''] });
   let isExporting = $state(false);
 
-  const page = liveResource((signal) => readPage({ ...filter }, cursors.at(-1) ?? '', signal));
+  const turnTo = (index: number) => (position = { ...position, index });
+  const page = liveResource(async (signal) => {
+    const found = await readPageAt(position, signal);
+    if (found.index < position.index) turnTo(found.index);
+    return found.page;
+  });
   const menu = (row: ShareRow) => ({ name: row.Label, entries: actionsOn(row) });
 
   function some(names: string[]) {
@@ -112,20 +117,20 @@
           {/snippet}
         </Table>
       {/if}
-      {#if Cursor || cursors.length}
+      {#if Cursor || position.index}
         <div class="line small soft">
           <IconButton
             icon="left"
             label={t`Previous page`}
-            disabled={!cursors.length}
-            onclick={() => (cursors = cursors.slice(0, -1))}
+            disabled={!position.index}
+            onclick={() => turnTo(position.index - 1)}
           />
-          {t`Page ${cursors.length + 1}`}
+          {t`Page ${position.index + 1}`}
           <IconButton
             icon="right"
             label={t`Next page`}
             disabled={!Cursor}
-            onclick={() => page.loading || (cursors = [...cursors, Cursor!])}
+            onclick={() => turnTo(position.index + 1)}
           />
         </div>
       {/if}

@@ -17,7 +17,7 @@ const PATH = '/a/skep/share/report';
 const PAGE_SIZE = 50;
 
 /** Fills a page. An answer ends early if the server has looked at many shares. */
-export async function readPage(filter: Filter, Cursor: string, signal: AbortSignal) {
+async function readPage(filter: Filter, Cursor: string, signal: AbortSignal) {
   const page = await debounced<Page>(PATH, { ...filter, Cursor, Limit: PAGE_SIZE }, signal);
   while (page.Cursor && page.Shares.length < PAGE_SIZE) {
     const rest = { ...filter, Cursor: page.Cursor, Limit: PAGE_SIZE - page.Shares.length };
@@ -26,6 +26,27 @@ export async function readPage(filter: Filter, Cursor: string, signal: AbortSign
     page.Cursor = more.Cursor;
   }
   return page;
+}
+
+/** A page of the filtered report. `cursors` has the starts of the pages that are known so far. */
+export interface Position {
+  filter: Filter;
+  index: number;
+  cursors: string[];
+}
+
+/** Reads on to a page whose start may not be known yet. It stops at the last one. */
+export async function readPageAt(
+  { filter, index: wanted, cursors }: Position,
+  signal: AbortSignal,
+) {
+  for (let index = Math.min(wanted, cursors.length - 1); ; index++) {
+    const page = await readPage(filter, cursors[index], signal);
+    signal.throwIfAborted();
+    cursors.length = index + 1;
+    if (page.Cursor) cursors.push(page.Cursor);
+    if (index === wanted || !page.Cursor) return { page, index };
+  }
 }
 
 export const exportShares = (body: Filter) =>

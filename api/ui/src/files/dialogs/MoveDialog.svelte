@@ -21,7 +21,8 @@
   const workspace = $derived(workspaceOf(target));
   const id = $derived(listing?.folder.path === target ? listing.folder.id : undefined);
   const disabled = $derived(
-    !workspace?.canEdit || (verb === 'move' && target === parentOf(items[0].path)),
+    !workspace?.canEdit ||
+      (verb === 'move' && items.every(({ path }) => parentOf(path) === target)),
   );
 </script>
 

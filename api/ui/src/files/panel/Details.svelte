@@ -7,6 +7,7 @@
   import { workspaceOf } from '../../core/session.svelte';
   import { t } from '../../language/language';
   import { translatedName } from '../../people/names.svelte';
+  import Fold from '../../ui/Fold.svelte';
   import Icon from '../../ui/Icon.svelte';
   import Problem from '../../ui/Problem.svelte';
   import { noteOf, pathInTime, splitTags, tagsOf, type Item } from '../item';
@@ -56,8 +57,6 @@
   {#if !item.isFolder}
     <dt>{t`Type`}</dt>
     <dd class="clip">{note('mime')}</dd>
-    <dt>BLAKE3</dt>
-    <dd class="mono clip">{note('skep:blake3')}</dd>
   {:else if full.value?.notes?.['skep:files']}
     <dt>{t`Contains`}</dt>
     <dd>
@@ -100,3 +99,6 @@
     </label>
   {/if}
 </form>
+{#if note('skep:blake3')}
+  <Fold label={t`Checksum (BLAKE3)`}><p class="mono small anywhere">{note('skep:blake3')}</p></Fold>
+{/if}

@@ -6,7 +6,7 @@
     formatMoment,
     formatNumber,
   } from '../../core/format';
-  import { copyText, openDialog } from '../../core/overlays.svelte';
+  import { copyPrivateLink, openDialog } from '../../core/overlays.svelte';
   import { folderUrl } from '../../core/router.svelte';
   import { workspaceOf } from '../../core/session.svelte';
   import { t } from '../../language/language';
@@ -49,7 +49,7 @@
   <h1 class="grow">
     {formatDate(seconds)}, {formatExactTime(seconds)} <span class="nobreak">{t`Read-only`}</span>
   </h1>
-  <button class="btn" onclick={() => copyText(location.href)}>
+  <button class="btn" onclick={() => copyPrivateLink(location.href)}>
     <Icon small name="link" /><span class="label-wide">{t`Copy link to this moment`}</span>
   </button>
   <a class="btn" href={folderUrl(path)}>{t`Back to now`}</a>
