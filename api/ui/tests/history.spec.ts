@@ -95,7 +95,7 @@ test('the side panel shows an item as it was @long', async ({ page, admin }) => 
   const panel = page.getByRole('complementary', { name: 'Details of lost' });
   await expect(panel.getByRole('tab')).toHaveText(['Details at that time']);
   await panel.getByText('Checksum').click();
-  await expect(panel).toContainText(/5 B.*BLAKE3\s*[0-9a-f]{64}/s);
+  await expect(panel).toContainText(/5 B.*BLAKE3\)\s*[0-9a-f]{64}/s);
   await expect(panel.getByRole('alert')).toHaveText([]);
   await expect(panel.getByLabel('Add a tag')).toBeHidden();
   await checkAccessibility(page);
