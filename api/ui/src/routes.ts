@@ -36,6 +36,7 @@ export async function preloadScreens(hasConsole: boolean) {
     () => import('./undo/Undo.svelte'),
     () => import('./files/preview/readers'),
     () => import('./files/preview/Archive.svelte'),
+    () => import('./files/preview/Compare.svelte'),
     () => import('./files/preview/markup'),
     () => import('./files/preview/markdown'),
     ...Object.values(others),

@@ -220,10 +220,20 @@ test('a workspace changes its roots, and access to it follows a policy @long', a
   await page.getByLabel('Access', { exact: true }).selectOption('rw');
   await page.getByLabel('Limit by a policy').selectOption(rule);
   await submit(page, 'Save access');
-  await expect(page.getByRole('complementary')).toContainText(`Limited by the policy “${rule}”`);
+  await expect(page.getByRole('complementary')).toContainText(
+    `Can edit · Limited by the policy “${rule}”`,
+  );
   await checkAccessibility(page);
   await ben.get(`${slug}/a.txt`);
   expect((await ben.send('PUT', `/dav/${slug}/a.txt`, 'b')).status).toBe(403);
+
+  await press(page, 'Set access');
+  await pick(page, ben.name);
+  await expect(page.getByLabel('Access', { exact: true })).toHaveValue('rw');
+  await expect(page.getByLabel('Limit by a policy').locator(':checked')).toHaveText(rule);
+  await page.getByLabel('Limit by a policy').selectOption('No policy');
+  await submit(page, 'Save access');
+  await ben.put(`${slug}/a.txt`, 'b');
 });
 
 test('people are created and changed from a CSV file @long', async ({ page, admin }) => {

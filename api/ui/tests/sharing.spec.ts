@@ -143,6 +143,7 @@ test('a message written while its node is dead appears once @long', async ({
   await goTo(page, 'Notes');
   await expect(messages).toHaveText([/before/, /during/]);
   await messages.first().getByRole('button', { name: 'Delete message' }).click();
+  await submit(page, 'Delete');
   await expect(messages).toHaveText([/during/]);
 });
 

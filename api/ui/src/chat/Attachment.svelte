@@ -1,28 +1,42 @@
 <script lang="ts">
+  import { get } from '../core/api';
   import { formatBytes } from '../core/format';
   import { resource } from '../core/resource.svelte';
   import { itemUrl } from '../core/router.svelte';
+  import type { Schema } from '../core/schema';
+  import { workspaceOf } from '../core/session.svelte';
+  import { watchFolder } from '../files/changes';
   import { kindOf, nameOf } from '../files/item';
   import Thumbnail from '../files/list/Thumbnail.svelte';
   import { ifMissing, stat } from '../files/listing';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
+  import type { Attached } from './attachments';
 
-  let { path }: { path: string } = $props();
+  let { id, path }: Attached = $props();
 
-  const found = resource(async (signal) => (await stat(path, signal).catch(ifMissing)) ?? null);
+  /** Prefers the path in the cell, because the id may lead an owner to their own files. */
+  async function find(signal: AbortSignal) {
+    const there = workspaceOf(path) && (await stat(path, signal).catch(ifMissing));
+    if (!id || there?.id === id) return there;
+    return stat((await get<Schema<'ItemPath'>>(`/a/skep/path/${id}`, { signal })).Path, signal);
+  }
+
+  const found = resource(async (signal) => (await find(signal).catch(ifMissing)) ?? null);
   const item = $derived(found.value);
   const kind = $derived(kindOf(item ?? { name: nameOf(path) }));
+
+  $effect(() => watchFolder(path, found.refresh, 3000));
 </script>
 
 {#snippet icon()}<Icon name={kind} class="kind-{kind}" />{/snippet}
 
-<a class="attached" href={itemUrl(path)}>
+<a class="attached" href={id && item?.path !== path ? `/item/${id}` : itemUrl(path)}>
   <span class="picture">
     {#if item}<Thumbnail {item} children={icon} />{:else}{@render icon()}{/if}
   </span>
   <span class="grow">
-    <bdi class="clip">{nameOf(path)}</bdi>
+    <bdi class="clip">{item?.name ?? nameOf(path)}</bdi>
     <span class="tiny faint">
       {item ? formatBytes(item.size) : item === null ? t`It may have been moved or deleted.` : '…'}
     </span>

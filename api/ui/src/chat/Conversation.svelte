@@ -1,6 +1,7 @@
 <script lang="ts">
   import { messageOf } from '../core/api';
   import { formatDate, formatList, formatTime } from '../core/format';
+  import { confirm } from '../core/overlays.svelte';
   import type { Schema } from '../core/schema';
   import { session } from '../core/session.svelte';
   import type { Change } from '../files/time/history.svelte';
@@ -11,13 +12,14 @@
   import Problem from '../ui/Problem.svelte';
   import { chooseFiles } from '../upload/choose';
   import Attachment from './Attachment.svelte';
-  import { attachedPath } from './attachments';
+  import { attachedTo } from './attachments';
   import ChangeLines from './ChangeLines.svelte';
   import MemberLines from './MemberLines.svelte';
   import Mentions from './Mentions.svelte';
   import MessageText from './MessageText.svelte';
   import { isTooLong, Room, type Message, type RoomType } from './room.svelte';
   import { markRead } from './unread.svelte';
+  import { drafts, openKeeping } from './unsent';
 
   const NEAR_END_PX = 60;
   const ONLINE_POLL_MS = 10_000;
@@ -36,15 +38,19 @@
   // A reloaded item with the same id must not reopen the room.
   const roomId = $derived(id);
   const room = $derived(new Room(type, roomId));
-  const attached = $derived(new Set(room.messages.map(({ Message }) => attachedPath(Message))));
-  let text = $state('');
+  const attached = $derived(
+    new Set(
+      room.messages.map(({ Message }) => attachedTo(Message)).map((it) => it?.id ?? it?.path),
+    ),
+  );
+  let text = $derived(drafts.get(roomId) ?? '');
   let log: HTMLElement;
   let field = $state<HTMLTextAreaElement>();
   let isAtEnd = true;
   let visibilityState = $state<DocumentVisibilityState>();
   const isCellInView = $derived(type === 'WORKSPACE' && visibilityState === 'visible');
 
-  $effect(() => room.open());
+  $effect(() => openKeeping(room, roomId));
   $effect(() => {
     if (room.messages.length + room.outbox.length + changes.length + members.length && isAtEnd)
       log.scrollTop = log.scrollHeight;
@@ -69,6 +75,8 @@
     stamp > Number(room.messages[index]?.Position ?? 0) &&
     stamp <= Number(room.messages[index + 1]?.Position ?? Infinity);
 
+  const isAttached = ({ To, Uuid }: Change) => To && (attached.has(To) || attached.has(Uuid));
+
   function ondragover(event: DragEvent) {
     if (onattach && event.dataTransfer?.types.includes('Files')) event.preventDefault();
   }
@@ -86,11 +94,19 @@
   const dayOf = (message: Message) =>
     dateOf(message) === formatDate(Date.now() / 1000) ? t`Today` : dateOf(message);
 
+  const write = (typed: string) => drafts.set(roomId, (text = typed));
+
   function send(event: Event) {
     event.preventDefault();
     if (!text.trim() || isTooLong(text)) return;
     room.say(text.trim());
-    [text, isAtEnd] = ['', true];
+    write('');
+    isAtEnd = true;
+  }
+
+  async function remove(message: Message) {
+    const question = { title: t`Delete this message?`, text: t`It disappears for everybody.` };
+    if (await confirm({ ...question, action: t`Delete`, danger: true })) room.delete(message);
   }
 </script>
 
@@ -99,7 +115,7 @@
 {#snippet eventsAfter(index: number)}
   <MemberLines members={members.filter(({ GrantedAt }) => isAfter(index, GrantedAt))} />
   <ChangeLines
-    changes={changes.filter(({ Stamp, To }) => isAfter(index, Stamp) && !attached.has(To ?? ''))}
+    changes={changes.filter((change) => isAfter(index, change.Stamp) && !isAttached(change))}
   />
 {/snippet}
 
@@ -123,20 +139,20 @@
     </button>{:else if room.hasOlder === false}{@render eventsAfter(-1)}{/if}
   {#each room.messages as message, index (message.Uuid)}
     {const name = $derived(translatedName(message.Info.AuthorName || message.Author))}
-    {const path = $derived(attachedPath(message.Message))}
+    {const file = $derived(attachedTo(message.Message))}
     {#if dateOf(message) !== dateOf(room.messages[index - 1])}<span class="day">
         {dayOf(message)}
       </span>{/if}
     <div class="msg">
       <Avatar {name} size="m" />
       <p class="by"><b>{name}</b><span>{formatTime(Number(message.Timestamp))}</span></p>
-      {#if path}<Attachment {path} />{:else}<MessageText text={message.Message} />{/if}
+      {#if file}<Attachment {...file} />{:else}<MessageText text={message.Message} />{/if}
       {#if room.canModerate || message.Info.AuthorUuid === session.user.id}<span class="delete">
           <IconButton
             icon="bin"
             small
             label={t`Delete message of ${name}`}
-            onclick={() => room.delete(message)}
+            onclick={() => remove(message)}
           />
         </span>{/if}
     </div>
@@ -164,7 +180,7 @@
     bind:this={field}
     aria-label={prompt}
     placeholder={prompt}
-    bind:value={text}
+    bind:value={() => text, write}
     onkeydown={(event) => event.key === 'Enter' && !event.shiftKey && send(event)}></textarea>
   {#if onattach}<IconButton
       icon="plus"

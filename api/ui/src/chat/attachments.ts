@@ -1,11 +1,11 @@
-// An attachment is an ordinary file of the cell, and a message that consists of its address. It
-// therefore needs no rights, quota or collection of its own, and other clients show it as a link.
+// An attachment is an ordinary file of the cell, and a message that consists of a link to its id.
+// It therefore needs no rights, quota or collection of its own, and other clients show the link.
 
 import { pause } from '../core/api';
 import { report } from '../core/overlays.svelte';
-import { itemUrl } from '../core/router.svelte';
 import { workspaceOf } from '../core/session.svelte';
 import { nameOf } from '../files/item';
+import { stat } from '../files/listing';
 import { t } from '../language/language';
 import { Destination } from '../upload/destination';
 import { uploads } from '../upload/queue.svelte';
@@ -27,23 +27,33 @@ export function attach(files: Iterable<File>, { cell, folder }: { cell: string; 
 
 /** Opens the room again, because an upload can outlast the chat's panel. */
 async function announce(cell: string, path: string) {
-  const [room, address] = [new Room('WORKSPACE', cell), location.origin + itemUrl(path)];
+  const { id } = await stat(path);
+  const room = new Room('WORKSPACE', cell);
   const close = room.open();
-  room.say(isTooLong(address) ? nameOf(path) : address);
+  const link = (shown: string) => `${location.origin}/item/${id}?path=${encodeURIComponent(shown)}`;
+  room.say(link(isTooLong(link(path)) ? nameOf(path) : path));
   const refusal = () => room.outbox[0]?.error ?? room.error;
   while (room.outbox.length > 0 && !refusal()) await pause(POLL_MS);
   close();
   if (room.outbox.length > 0) throw new Error(refusal());
 }
 
-/** Returns the path of the item that a message names. Each node has its own host, so any counts. */
-export function attachedPath(text: string) {
-  const [, folder, name] = /^https?:\/\/[^\s/]+\/f\/([^\s?]+)\?item=([^\s&]+)$/.exec(text) ?? [];
+/** The file that a message names. Messages of earlier releases have a path and no id. */
+export interface Attached {
+  id?: string;
+  /** The path that the file had when it was sent. */
+  path: string;
+}
+
+/** Returns the attachment of a message. Each node has its own host, so any counts. */
+export function attachedTo(text: string): Attached | undefined {
+  const [, id, folder, name] =
+    /^https?:\/\/[^\s/]+\/(?:item\/([\w-]+)\?path|f\/([^\s?]+)\?item)=([^\s&]+)$/.exec(text) ?? [];
   if (!name) return;
   try {
-    const path = decodeURIComponent(`${folder}/${name}`);
+    const path = decodeURIComponent(id ? name : `${folder}/${name}`);
     // With "..", the author could make the reader's browser call any route.
-    if (workspaceOf(path) && !path.split('/').includes('..')) return path;
+    if ((id || workspaceOf(path)) && !path.split('/').includes('..')) return { id, path };
   } catch {
     // A malformed address is shown as text.
   }

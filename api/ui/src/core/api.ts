@@ -19,6 +19,8 @@ export interface RequestOptions {
   onlyReads?: boolean;
   /** Changes the node or token after a failure, but leaves the retry to the caller. */
   once?: boolean;
+  /** Marks a request whose 401 may mean a wrong password. A retry would count as another guess. */
+  hasPassword?: boolean;
   onProgress?: (sentBytes: number) => void;
 }
 
@@ -82,7 +84,7 @@ export async function retrying<T>(
           hasRenewed = false;
           await Promise.race([leaveNode(origin), pause(SEARCH_WAIT_MS)]);
         } else throw error;
-        if (options.once) throw error;
+        if (options.once || (options.hasPassword && status === 401)) throw error;
         if (changes && !isUnknown && [0, 502, 504].includes(status)) {
           isUnknown = true;
           connection.unsettled++;

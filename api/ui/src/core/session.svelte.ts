@@ -29,6 +29,7 @@ const CALL_WAIT_MS = 60_000;
 
 // The token is not reactive, so that renewing it does not reload every screen.
 let token = '';
+let hasOfferedSignIn = false;
 let renewal: Promise<void> | undefined;
 let timer: number;
 
@@ -108,17 +109,14 @@ async function renew() {
   let nextMs = RETRY_MS;
   try {
     const response = await call(location.origin, { AuthInfo: { type: 'refresh' } });
-    if (response.status === 401) {
-      location.replace(`/login?next=${encodeURIComponent(location.pathname + location.search)}`);
-      await new Promise((resolve) => setTimeout(resolve, WAIT_MS));
-    }
+    if (response.status === 401) await signInAgain();
     if (!response.ok) throw await ApiError.of(response);
     const { JWT, ExpiresIn, Login } = await response.json();
     // Somebody else has signed in from another tab.
     if (session.user.login && Login !== session.user.login) return location.reload();
     token = JWT;
     nextMs = ExpiresIn * 500;
-    session.cannotRenew = false;
+    session.cannotRenew = hasOfferedSignIn = false;
     tokenListeners.forEach((listener) => listener());
   } catch (error) {
     session.cannotRenew = true;
@@ -127,6 +125,23 @@ async function renew() {
     clearTimeout(timer);
     timer = window.setTimeout(() => renewToken().catch(() => {}), nextMs);
   }
+}
+
+/** Leaves for the sign-in. Over unsaved work, it offers another tab, which shares the cookie. */
+async function signInAgain() {
+  const address = `/login?next=${encodeURIComponent(location.pathname + location.search)}`;
+  // Whatever has unsaved work cancels this event.
+  if (dispatchEvent(new Event('beforeunload', { cancelable: true }))) {
+    location.replace(address);
+    return new Promise((resolve) => setTimeout(resolve, WAIT_MS));
+  }
+  if (hasOfferedSignIn) return;
+  hasOfferedSignIn = true;
+  void confirm({
+    title: t`Your session has ended`,
+    text: t`Sign in again in a new tab. Then come back, and go on with your work here.`,
+    action: t`Sign in`,
+  }).then((agrees) => agrees && open(address));
 }
 
 function call(origin: string, body: unknown, headers = {}) {

@@ -8,7 +8,7 @@
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
-  import { commandsFor, isInBin, paste, putOnClipboard } from './commands';
+  import { commandsFor, isInBin, paste, putOnClipboard, type Command } from './commands';
   import { dropTarget } from './drag';
   import { needsOffice, openInOffice } from './editor/office';
   import { isChangeable, locationOf, shortLocationOf, type Item } from './item';
@@ -134,7 +134,20 @@
     void report(t`That didn't work`, run);
   }
 
-  const onmenu = (event: Event, anchor?: Element) => openMenu(event, t`Actions`, groups, anchor);
+  /** A row that stayed selected would join the next one that is tapped. Only the panel needs it. */
+  const thenDeselect = (command: Command) => ({
+    ...command,
+    run() {
+      const running = command.run();
+      if (!panel.tab) selection.set([]);
+      return running;
+    },
+  });
+
+  function onmenu(event: Event, anchor?: Element, { isTransient = false } = {}) {
+    const entries = isTransient ? groups.map((group) => group.map(thenDeselect)) : groups;
+    openMenu(event, t`Actions`, entries, anchor);
+  }
 </script>
 
 <svelte:window {onkeydown} />

@@ -132,6 +132,7 @@
     <FolderBar
       {path}
       {listing}
+      shown={shown.items}
       {isBin}
       canEdit={listing?.canEdit ?? (workspace.canEdit && !folder.error)}
       bind:filter

@@ -13,18 +13,21 @@
   import { askForFolder, confirmDeletion } from './commands';
   import { askForTextFile } from './editor/commands';
   import { blankDocuments } from './editor/office';
+  import type { Item } from './item';
   import type { Listing } from './listing';
   import { panel } from './panel/state.svelte';
 
   interface Props {
     path: string;
     listing?: Listing;
+    /** The items that pass the filter. */
+    shown: Item[];
     isBin: boolean;
     canEdit: boolean;
     filter: string;
     children: Snippet;
   }
-  let { path, listing, isBin, canEdit, filter = $bindable(), children }: Props = $props();
+  let { path, listing, shown, isBin, canEdit, filter = $bindable(), children }: Props = $props();
   let input: HTMLInputElement;
   const cell = $derived(workspaceOf(path));
   const onlyFile = $derived(
@@ -81,9 +84,8 @@
   {#if canEdit && isBin}
     <button
       class="btn btn-bad"
-      disabled={!listing?.items.length || !!listing.stretch}
-      onclick={() =>
-        report(t`The items couldn't be deleted`, () => confirmDeletion(listing!.items))}
+      disabled={!shown.length || !!listing?.stretch}
+      onclick={() => report(t`The items couldn't be deleted`, () => confirmDeletion(shown))}
     >
       <Icon name="bin" />{t`Delete all`}
     </button>

@@ -4,6 +4,7 @@
   import { debounced } from '../core/forms';
   import { openDialog } from '../core/overlays.svelte';
   import type { Schema } from '../core/schema';
+  import { session } from '../core/session.svelte';
   import { t } from '../language/language';
   import Shell from '../shell/Shell.svelte';
   import Icon from '../ui/Icon.svelte';
@@ -40,18 +41,21 @@
 <Shell title={t`Contacts`}>
   <Screen title={t`Contacts`}>
     {#snippet actions()}
-      <button
-        class="btn"
-        onclick={() => openDialog(TeamDialog, {}, () => show({ kind: 'teams', search: '' }))}
-      >
-        <Icon name="people" />{t`New team`}
-      </button>
-      <button
-        class="btn btn-main"
-        onclick={() => openDialog(ExternalDialog, {}, () => show({ kind: 'external', search: '' }))}
-      >
-        <Icon name="person-add" />{t`New external contact`}
-      </button>
+      {#if !session.user.isExternal}
+        <button
+          class="btn"
+          onclick={() => openDialog(TeamDialog, {}, () => show({ kind: 'teams', search: '' }))}
+        >
+          <Icon name="people" />{t`New team`}
+        </button>
+        <button
+          class="btn btn-main"
+          onclick={() =>
+            openDialog(ExternalDialog, {}, () => show({ kind: 'external', search: '' }))}
+        >
+          <Icon name="person-add" />{t`New external contact`}
+        </button>
+      {/if}
     {/snippet}
     {#snippet tabs()}<Tabs
         label={t`Kinds of contacts`}

@@ -7,7 +7,7 @@
 
 <Avatar name={party.Label} size="m" kind={isPerson(party) ? undefined : 'team'} />
 <span class="grow anywhere">
-  <bdi>{party.Label}</bdi>
+  <bdi>{(party.Kind === 'group' && party.GroupPath?.slice(1)) || party.Label}</bdi>
   {#if party.Kind !== 'person'}<span class="soft small">{KIND_NAMES[party.Kind]}</span>{/if}
   {#if withLogin && party.Login && party.Login !== party.Label}<span class="detail">
       <bdi>{party.Login}</bdi>

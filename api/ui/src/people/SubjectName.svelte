@@ -1,7 +1,8 @@
 <!-- Names the subject of a rule, such as `role:<id>` or `profile:admin`. -->
 <script lang="ts">
-  import { get } from '../core/api';
+  import { get, query } from '../core/api';
   import { resource } from '../core/resource.svelte';
+  import type { Schema } from '../core/schema';
   import { t } from '../language/language';
   import { userPath, type Role, type User } from './contacts';
 
@@ -22,7 +23,12 @@
     if (subject.startsWith('policy:')) return t`people whose access uses this policy`;
     const id = /^(?:user|role):([\da-f-]{36})$/.exec(subject)?.[1];
     if (!id) return NAMES[subject] ?? subject.replace('user:', '');
-    const { Label, UserRole } = await get<Role>(`/a/role/${id}`, { signal });
+    const { Label, UserRole, GroupRole } = await get<Role>(`/a/role/${id}`, { signal });
+    if (GroupRole) {
+      const wanted = { Queries: [{ Uuid: id, NodeType: 'GROUP' }] };
+      const { Groups } = await query<Schema<'restUsersCollection'>>('/a/user', wanted, { signal });
+      return Groups[0]?.FullPath?.slice(1) || Label;
+    }
     if (!UserRole || !props.withLogin) return Label;
     const { Login } = await get<User>(userPath(id), { signal });
     return Login === Label ? Label : `${Label} (${Login})`;

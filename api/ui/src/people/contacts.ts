@@ -10,7 +10,10 @@ export type Role = Schema<'idmRole'>;
 export type VisibilityRow = Schema<'serviceResourcePolicy'>;
 
 /** Anybody who can be given access: a person, team, group or role. */
-export type Party = Pick<Contact, 'Uuid' | 'Label' | 'Kind'> & { Login?: string };
+export type Party = Pick<Contact, 'Uuid' | 'Label' | 'Kind'> & {
+  Login?: string;
+  GroupPath?: string;
+};
 
 export const PROFILES: Record<string, string> = {
   standard: t`Standard`,

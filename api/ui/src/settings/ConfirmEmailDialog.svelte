@@ -13,7 +13,11 @@
   let password = $state('');
 
   async function onsubmit() {
-    await put(userPath(user.Login), { ConfirmEmail: email, OldPassword: password });
+    await put(
+      userPath(user.Login),
+      { ConfirmEmail: email, OldPassword: password },
+      { hasPassword: true },
+    );
     changed();
   }
 </script>

@@ -14,7 +14,7 @@
 
   async function onsubmit() {
     if (repeated !== form.Password) throw new Error(t`The two new passwords differ`);
-    await put(userPath(session.user.login), form);
+    await put(userPath(session.user.login), form, { hasPassword: true });
     location.assign('/login?next=/me/security');
   }
 </script>

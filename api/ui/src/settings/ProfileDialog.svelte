@@ -16,10 +16,9 @@
   let password = $state('');
 
   async function onsubmit() {
-    await put(userPath(user.Login), {
-      Attributes: { ...form, 'skep:notice_mails': getsMail ? '' : 'off' },
-      OldPassword: password,
-    });
+    const Attributes = { ...form, 'skep:notice_mails': getsMail ? '' : 'off' };
+    const body = { Attributes, OldPassword: password };
+    await put(userPath(user.Login), body, { hasPassword: !!password });
     changed();
   }
 </script>

@@ -26,6 +26,7 @@
   import SelectField from '../ui/SelectField.svelte';
   import TextField from '../ui/TextField.svelte';
   import { turnOff } from './ending';
+  import { refuseIfOver } from './expiry';
   import LinkAddress from './LinkAddress.svelte';
   import OtherAccess from './OtherAccess.svelte';
   import { downloadsOf, lastName, reread, verbsOf, type Link } from './shares';
@@ -112,6 +113,7 @@
 
   async function onsubmit() {
     if (isSaved) return true;
+    refuseIfOver(form.expires, link?.AccessEnd);
     const latest = link && (await reread(link));
     const wanted = withEdits(latest?.share);
     const sent: Record<string, unknown> = $state.snapshot(form);

@@ -25,6 +25,7 @@
   import Outcome from '../ui/Outcome.svelte';
   import Problem from '../ui/Problem.svelte';
   import TextField from '../ui/TextField.svelte';
+  import { refuseIfOver } from './expiry';
   import MemberAccess from './MemberAccess.svelte';
   import OtherAccess from './OtherAccess.svelte';
   import PathWarning from './PathWarning.svelte';
@@ -143,6 +144,11 @@
       Managers: mergedList({ shown: cell!.Managers, edited: Managers, latest: latest.Managers }),
     };
   }
+
+  function onsubmit() {
+    refuseIfOver(expires, cell?.AccessEnd);
+    return cell ? update() : create();
+  }
 </script>
 
 <Dialog
@@ -152,7 +158,7 @@
     : t`A cell is a place for the files that you share with chosen people.`}
   action={!cell ? t`Create cell` : canEdit ? t`Save cell` : undefined}
   disabled={cell ? roots !== firstRoots && !roots.length : !knowsShares && roots.length > 0}
-  onsubmit={cell ? update : create}
+  {onsubmit}
   values={withMembers}
   {onclose}
 >

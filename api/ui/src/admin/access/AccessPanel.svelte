@@ -18,7 +18,14 @@
   import ClosedPaths from './ClosedPaths.svelte';
   import ClosePath from './ClosePath.svelte';
   import GrantDialog from './GrantDialog.svelte';
-  import { ACCESS, defaultAccessIn, settingsOf, type Workspace } from './workspaces';
+  import {
+    ACCESS,
+    defaultAccessIn,
+    rightsOf,
+    settingsOf,
+    valuesOf,
+    type Workspace,
+  } from './workspaces';
 
   type Row = Schema<'idmACL'>;
   let { workspace, onclose }: { workspace: Workspace; onclose: () => void } = $props();
@@ -58,13 +65,19 @@
   const closed = liveResource((signal) => listClosedPaths(workspace, signal));
 
   function accessOf(rows: Row[]) {
-    const { read, write, deny, policy } = Object.fromEntries(
-      rows.map(({ Action }) => [Action.Name, Action.Value]),
-    );
+    const { read, write, deny, policy } = valuesOf(rows);
     if (deny) return t`Blocked in every workspace`;
-    if (policy) return t`Limited by the policy “${policies.value?.[policy] ?? policy}”`;
-    return ACCESS[(read === '1' ? 'r' : '') + (write === '1' ? 'w' : '')] ?? t`Can only upload`;
+    const level = ACCESS[rightsOf(rows)] ?? t`Can only upload`;
+    if (!policy) return level;
+    const limit = t`Limited by the policy “${policies.value?.[policy] ?? policy}”`;
+    return read || write ? `${level} · ${limit}` : limit;
   }
+
+  const setAccess = () =>
+    openDialog(GrantDialog, {
+      workspace,
+      rows: grants.value!.list.flat().filter(({ WorkspaceID }) => WorkspaceID),
+    });
 
   function remove(rows: Row[]) {
     const ofEachRoot = new Map(rows.map((row) => [row.NodeID, row]));
@@ -88,7 +101,7 @@
   {onclose}
 >
   <div>
-    <button class="btn" onclick={() => openDialog(GrantDialog, { workspace })}>
+    <button class="btn" disabled={!grants.value} onclick={setAccess}>
       <Icon name="person-add" />{t`Set access`}
     </button>
   </div>

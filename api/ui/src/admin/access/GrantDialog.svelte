@@ -2,6 +2,7 @@
   import { messageOf } from '../../core/api';
   import { idAt } from '../../core/item-id';
   import { resource } from '../../core/resource.svelte';
+  import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
   import { listRoles, type Party } from '../../people/contacts';
   import PartyName from '../../people/PartyName.svelte';
@@ -12,9 +13,15 @@
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import { listGrantPolicies } from '../policies/rules';
-  import { ACCESS, type Workspace } from './workspaces';
+  import { ACCESS, rightsOf, valuesOf, type Workspace } from './workspaces';
 
-  let { workspace, onclose }: { workspace: Workspace; onclose: () => void } = $props();
+  interface Props {
+    workspace: Workspace;
+    /** The rows that are stored for this workspace. */
+    rows: Schema<'idmACL'>[];
+    onclose: () => void;
+  }
+  let { workspace, rows, onclose }: Props = $props();
 
   let party = $state.raw<Party>();
   let access = $state('r');
@@ -33,6 +40,23 @@
       : t`Leave it empty for the whole workspace.`,
   );
 
+  /** The present entry of the party, for the folder or else for the whole workspace. */
+  const present = $derived(
+    rows.filter(
+      ({ RoleID, NodeID }) =>
+        RoleID === party?.Uuid &&
+        (folder.value ? NodeID === folder.value : workspace.RootUUIDs.includes(NodeID)),
+    ),
+  );
+
+  function onpick(picked: Party) {
+    party = picked;
+    if (present.length === 0 || isBlock) return;
+    const shown = rightsOf(present);
+    if (shown in ACCESS) access = shown;
+    policy = valuesOf(present).policy ?? '';
+  }
+
   const actions = $derived.by(() => {
     if (isBlock) return [['deny', '1']];
     const rights = [
@@ -44,8 +68,17 @@
     const first = access === 'r' ? [['write', '0']] : [];
     return policy && canLimit ? [...first, ['policy', policy], ...rights] : rights;
   });
-  const calls = $derived(
-    actions.map(([Name, Value]): Call => [
+  // A policy is replaced by deleting its row. That also deletes the rights, so it comes first.
+  const dropped = $derived(
+    present.filter(({ Action }) => canLimit && Action.Name === 'policy' && Action.Value !== policy),
+  );
+  const calls = $derived([
+    ...dropped.map(({ RoleID, WorkspaceID, NodeID, Action }): Call => [
+      'POST',
+      '/a/acl/bulk/delete',
+      { RoleID, WorkspaceID, NodeID, Action },
+    ]),
+    ...actions.map(([Name, Value]): Call => [
       'PUT',
       '/a/acl',
       {
@@ -55,7 +88,7 @@
         Action: { Name, Value },
       },
     ]),
-  );
+  ]);
 </script>
 
 <ChangeDialog
@@ -69,7 +102,7 @@
   <PartyPicker
     label={t`Choose a person, group or role`}
     extra={roles.value?.map((role) => ({ ...role, Kind: 'role' }))}
-    onpick={(picked) => (party = picked)}
+    {onpick}
   />
   {#if party}<div class="line"><PartyName {party} withLogin /></div>{/if}
   <SelectField
@@ -85,7 +118,7 @@
   {#if canLimit}<SelectField
       label={t`Limit by a policy`}
       hint={t`It limits all their entries in this workspace, but not access through other groups or roles.`}
-      options={{ '': t`Don’t set one`, ...policies.value }}
+      options={{ '': t`No policy`, ...policies.value }}
       bind:value={policy}
     />{/if}
   <Problem error={policies.error} />

@@ -7,6 +7,16 @@ export type Workspace = Schema<'idmWorkspace'>;
 
 export const ACCESS: Record<string, string> = { '': t`No access`, r: t`Can view`, rw: t`Can edit` };
 
+/** Returns the values of an entry's rows by their actions, such as `read` and `policy`. */
+export const valuesOf = (rows: Schema<'idmACL'>[]) =>
+  Object.fromEntries(rows.map(({ Action }) => [Action.Name, Action.Value]));
+
+/** Returns the rights that an entry's rows give, as a key of `ACCESS` or as `w`. */
+export function rightsOf(rows: Schema<'idmACL'>[]) {
+  const { read, write } = valuesOf(rows);
+  return (read === '1' ? 'r' : '') + (write === '1' ? 'w' : '');
+}
+
 /** Names the rights of all colleagues. In personal files, nobody reaches another person's. */
 export const defaultAccessIn = (workspace?: Workspace): Record<string, string> =>
   session.workspaces.some(({ id, isPersonal }) => isPersonal && id === workspace?.UUID)

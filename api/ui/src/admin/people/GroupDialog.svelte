@@ -4,15 +4,16 @@
   import TextField from '../../ui/TextField.svelte';
   import { skep, type Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
-  import type { Group } from './accounts';
+  import { findGroups, type Group } from './accounts';
   import KeepApartField from './KeepApartField.svelte';
 
   let { parent, group, onclose }: { parent: string; group?: Group; onclose: () => void } = $props();
 
   const above = parent === '/' ? '' : parent;
-  let name = $state(group?.GroupLabel ?? '');
+  let typed = $state('');
   let isApart = $state(group?.KeepApart ?? false);
 
+  const name = $derived(group?.GroupLabel ?? typed.trim());
   const path = $derived(`${above}/${name}`);
   // An untouched box is not sent, so that it undoes nobody else's change.
   const KeepApart = $derived(isApart === !!group?.KeepApart ? undefined : isApart);
@@ -25,17 +26,28 @@
     ...(group ? [] : [skep('group', 'create', path)]),
     ...(group || isApart ? [skep('group', 'keep-apart', path, ...(isApart ? [] : ['--off']))] : []),
   ]);
+
+  const keyOf = (path: string) => path.normalize().toLowerCase().replace(/\s/g, '');
+
+  /** Refuses a taken name, for which the call would change the group that has it. */
+  async function check() {
+    const groups = group ? [] : await findGroups();
+    const taken = groups.find(({ FullPath }) => keyOf(FullPath) === keyOf(path));
+    if (taken) throw new Error(t`There is already a group named ${taken.GroupLabel}`);
+  }
 </script>
 
 <ChangeDialog
   title={group ? name : t`New group`}
   subtitle={above && t`Inside ${above.slice(1)}`}
   action={group ? t`Save group` : t`Create group`}
+  disabled={!name}
   calls={[call]}
+  {check}
   command={commands.join('\n')}
   values={[name, isApart]}
   {onclose}
 >
-  {#if !group}<TextField label={t`Name`} required bind:value={name} />{/if}
+  {#if !group}<TextField label={t`Name`} required bind:value={typed} />{/if}
   <KeepApartField bind:checked={isApart} />
 </ChangeDialog>

@@ -36,7 +36,7 @@ export function findPeople(Words: string, Offset: number, signal: AbortSignal, a
 export type Group = Schema<'idmUser'> & { FullPath: string };
 
 /** Returns all groups below the root, each after its parent. */
-export async function findGroups(signal: AbortSignal) {
+export async function findGroups(signal?: AbortSignal) {
   const { Groups } = await query<Schema<'restUsersCollection'>>(
     '/a/user',
     { Queries: [{ NodeType: 'GROUP' }] },

@@ -99,6 +99,7 @@
       label={t`Always keep for`}
       unit="hours"
       placeholder="24"
+      hint={t`Every version that was current within this time stays. Empty or 0 means 24 hours.`}
       bind:value={
         () => Number(policy.KeepAllSeconds), (seconds) => (policy.KeepAllSeconds = String(seconds))
       }

@@ -64,6 +64,17 @@
     [folder, filter] = [path, ''];
     input.focus();
   }
+
+  const choose = (path: string, item?: Item) =>
+    item && !item.isFolder ? toggle(item) : enter(path);
+
+  /** Takes the best match. The dialog would otherwise be submitted for the folder above it. */
+  function onkeydown(event: KeyboardEvent) {
+    if (event.key !== 'Enter' || !filter) return;
+    event.preventDefault();
+    const best = offered.find(({ path }) => folded(labelOf(path)) === folded(filter)) ?? offered[0];
+    if (best) choose(best.path, best.item);
+  }
 </script>
 
 <div class="line">
@@ -81,6 +92,7 @@
   class="input"
   aria-label={prompt}
   placeholder={prompt}
+  {onkeydown}
   bind:value={filter}
   bind:this={input}
 />
@@ -94,11 +106,7 @@
             aria-label={t`Select ${item.name}`}
             bind:checked={() => isPicked(item), () => toggle(item)}
           />{/if}
-        <button
-          type="button"
-          class="nav linkish grow"
-          onclick={() => (item && !item.isFolder ? toggle(item) : enter(path))}
-        >
+        <button type="button" class="nav linkish grow" onclick={() => choose(path, item)}>
           <Icon name={icon} class="kind-{icon}" /><bdi class="clip grow">{labelOf(path)}</bdi>
           {#if !item || item.isFolder}<Icon name="right" small />{/if}
         </button>

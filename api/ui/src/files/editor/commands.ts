@@ -2,12 +2,12 @@
 
 import { encodePath, hasCode, request } from '../../core/api';
 import { openDialog, report } from '../../core/overlays.svelte';
-import { workspaceOf } from '../../core/session.svelte';
+import { session, workspaceOf } from '../../core/session.svelte';
 import { t } from '../../language/language';
 import { changed } from '../changes';
 import { decodeFile, TEXT_BYTES_MAX } from '../content';
 import NameDialog from '../dialogs/NameDialog.svelte';
-import { extensionOf, itemOfNode, kindOf, RECYCLE_BIN, type Item } from '../item';
+import { extensionOf, itemOfNode, kindOf, lockedBy, RECYCLE_BIN, type Item } from '../item';
 
 /** Returns true if an item may be text. Only its content can tell for sure. */
 export const isEditable = (item: Item) =>
@@ -16,6 +16,7 @@ export const isEditable = (item: Item) =>
   item.size <= TEXT_BYTES_MAX &&
   !item.at &&
   !item.version &&
+  (lockedBy(item) || session.user.login) === session.user.login &&
   !item.path.includes(`/${RECYCLE_BIN}/`) &&
   !!workspaceOf(item.path)?.canEdit;
 

@@ -36,7 +36,8 @@
     isColumnNarrow?: boolean;
     cell: Snippet<[Item]>;
     onopen: (item: Item) => void;
-    onmenu: (event: Event, anchor: Element) => void;
+    /** `isTransient` is true if a touch has selected the row only for this menu. */
+    onmenu: (event: Event, anchor: Element, options: { isTransient: boolean }) => void;
     onmove: (scrollTop: number) => void;
   }
   let {
@@ -253,8 +254,9 @@
     event.preventDefault();
     grid.focus();
     if (isTouch && event.type === 'contextmenu') return selection.toggle(item);
+    const isTransient = isTouch && !selection.has(item);
     if (!selection.has(item)) selection.only(item);
-    onmenu(event, anchor);
+    onmenu(event, anchor, { isTransient });
   }
 
   function sortBy(by: Order['by']) {

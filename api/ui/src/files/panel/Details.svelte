@@ -39,7 +39,7 @@
     saving = saving.then(() => report(t`The tags weren't saved`, save));
   }
 
-  function onsubmit(event: SubmitEvent) {
+  function addTags(event: Event) {
     event.preventDefault();
     const added = splitTags(typed);
     if (added.length > 0) editTags((tags) => [...tags, ...added]);
@@ -74,7 +74,7 @@
 {#await import('../fields/library') then { ItemFields }}
   {#if full.value}<ItemFields item={full.value} canEdit={!!canEdit} onedited={full.refresh} />{/if}
 {:catch error}<Problem {error} />{/await}
-<form class="line wrap" {onsubmit}>
+<form class="line wrap" onsubmit={addTags} onchange={addTags}>
   {#each tagsOf(full.value ?? item) as tag (tag)}
     <span class="chip">
       <a href="/search?tag={encodeURIComponent(tag)}">{tag}</a>

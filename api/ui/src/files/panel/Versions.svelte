@@ -15,7 +15,6 @@
   import { download } from '../content';
   import type { Item } from '../item';
   import { restoreVersion } from '../operations';
-  import Compare from '../preview/Compare.svelte';
   import Preview from '../preview/Preview.svelte';
 
   let { item }: { item: Item } = $props();
@@ -26,6 +25,20 @@
   const versions = resource((signal) =>
     query<Schema<'restNodeVersions'>>(`/n/node/${item.id}/versions`, { Limit: limit }, { signal }),
   );
+  let isRestoring = false;
+
+  const compare = (old: Item) =>
+    report(t`That didn't work`, async () =>
+      openDialog((await import('../preview/Compare.svelte')).default, { old, current: item }),
+    );
+
+  /** Restores once, however often the button is pressed meanwhile. */
+  async function restore(old: Item, { detail: clicks }: MouseEvent) {
+    if (isRestoring || clicks > 1) return;
+    isRestoring = true;
+    await report(t`The version wasn't restored`, () => restoreVersion(old));
+    isRestoring = false;
+  }
 </script>
 
 {#if workspaceOf(item.path)?.canEdit && !item.at}
@@ -75,14 +88,11 @@
             </p>{/if}
           {#if isOpen}
             <div class="do">
-              <button class="btn btn-s" onclick={() => openDialog(Compare, { old, current: item })}>
+              <button class="btn btn-s" onclick={() => compare(old)}>
                 {t`Compare`}
               </button>
               {#if workspaceOf(item.path)?.canEdit}
-                <button
-                  class="btn btn-s"
-                  onclick={() => report(t`The version wasn't restored`, () => restoreVersion(old))}
-                >
+                <button class="btn btn-s" onclick={(event) => restore(old, event)}>
                   {t`Restore`}
                 </button>
               {/if}

@@ -8,6 +8,7 @@
   import { readText, TEXT_BYTES_MAX } from '../content';
   import { kindOf, type Item } from '../item';
   import { restoreVersion } from '../operations';
+  import { compareLines } from './difference';
   import ImageSlider from './ImageSlider.svelte';
 
   let { old, current, onclose }: { old: Item; current: Item; onclose: () => void } = $props();
@@ -21,7 +22,6 @@
     if (isImage || Math.max(old.size, current.size) > TEXT_BYTES_MAX) return null;
     const [before, after] = await Promise.all([readText(old, signal), readText(current, signal)]);
     if (before === null || after === null) return null;
-    const { compareLines } = await import('./difference');
     const lines = compareLines(before, after).map((line, index) => ({ ...line, index }));
     return lines.filter(({ index }) =>
       lines

@@ -4,20 +4,26 @@ import { confirm, openDialog, toast } from '../../core/overlays.svelte';
 import { t } from '../../language/language';
 import { Consent } from '../../sharing/publishing';
 import Failed from '../../ui/Failed.svelte';
+import { planFor, type Arrival } from '../clashes';
 import { describe, parentOf, pathInTime, trailOf, type Item } from '../item';
+import { ifMissing, stat } from '../listing';
 import { change, freePath, runJob } from '../operations';
 
-/** Restores items over the present ones, or as copies beside them. */
-export async function restorePast(items: Item[], where: 'over' | 'beside') {
+/** Restores items over the present ones, or as copies beside them. Returns false if cancelled. */
+export async function restorePast(chosen: Item[], where: 'over' | 'beside') {
+  const plan = await planFor(where === 'over' ? await displacing(chosen) : []);
+  if (!plan) return false;
+  const items = chosen.filter((item) => !plan.skipped.some((it) => it.item === item));
+  const copies = new Set(where === 'beside' ? items : plan.numbered.map(({ item }) => item));
   // For a restore in place, the server knows whether to ask.
-  const folders = new Set(items.flatMap(({ path }) => trailOf(parentOf(path))));
-  if (where === 'beside' && !(await new Consent().isGivenFor([...folders]))) return;
+  const folders = new Set([...copies].flatMap(({ path }) => trailOf(parentOf(path))));
+  if (copies.size > 0 && !(await new Consent().isGivenFor([...folders]))) return;
   const restored: Item[] = [];
   let skipped = 0;
   const notes: string[] = [];
   await change(items, t`Restoring…`, async (some) => {
     for (const item of some) {
-      if (where === 'beside') {
+      if (copies.has(item)) {
         const target = await freePath(item.path, item.isFolder);
         const said = await runJob('copy', { nodes: [pathInTime(item)], target });
         const note = /^done; (skipped .*)/s.exec(said)?.[1];
@@ -37,6 +43,17 @@ export async function restorePast(items: Item[], where: 'over' | 'beside') {
   const title = skipped > 0 ? t`${what} restored, ${skipped} skipped` : t`${what} restored`;
   if (notes.length > 0) openDialog(Failed, { title, error: new Error(notes.join('; ')) });
   else toast(title);
+}
+
+/** Returns the items whose names others have taken. A folder is restored into such a folder. */
+async function displacing(items: Item[]) {
+  const arrivals: Arrival[] = [];
+  for (const item of items) {
+    const now = await stat(item.path).catch(ifMissing);
+    if (now && now.id !== item.id && !(now.isFolder && item.isFolder))
+      arrivals.push({ item, path: item.path });
+  }
+  return arrivals;
 }
 
 /** Returns the job's message, or nothing if the person does not want new readers. */
