@@ -68,9 +68,10 @@
     const first = access === 'r' ? [['write', '0']] : [];
     return policy && canLimit ? [...first, ['policy', policy], ...rights] : rights;
   });
-  // A policy is replaced by deleting its row. That also deletes the rights, so it comes first.
+  // Another policy replaces the present one at once. Only its removal needs a deletion, which comes
+  // first because it also deletes the rights.
   const dropped = $derived(
-    present.filter(({ Action }) => canLimit && Action.Name === 'policy' && Action.Value !== policy),
+    present.filter(({ Action }) => canLimit && Action.Name === 'policy' && !policy),
   );
   const calls = $derived([
     ...dropped.map(({ RoleID, WorkspaceID, NodeID, Action }): Call => [
