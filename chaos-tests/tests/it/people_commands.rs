@@ -114,7 +114,7 @@ fn groups_roles_and_teams(operator: &Operator) {
     operator.shows("group members /staff", &["bob", "standard"]);
     operator.shows("user show bob", &["/staff/sales", "Auditors", "Design"]);
     operator.refuses("group delete /staff/sales", "1 members");
-    operator.refuses("user delete admin", "administrator");
+    operator.refuses("user delete admin", "nobody would be left to administer");
     for line in ["user move nobody /staff", "role add Design bob"] {
         assert!(operator.try_run(line).is_err(), "skep {line} must fail");
     }

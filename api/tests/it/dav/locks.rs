@@ -416,7 +416,7 @@ async fn fencing_number_rejects_a_late_writer() {
     let node = Node::start().await;
     let path = "/dav/common-files/f.txt";
     put(&node, path, "one").await;
-    let locked = node.dav("LOCK", path, &[("timeout", "Second-1")], EXCLUSIVE).await;
+    let locked = node.dav("LOCK", path, &[("timeout", "Second-600")], EXCLUSIVE).await;
     let (token, fence) = (token(&locked), locked.header("x-skep-fence").to_owned());
     let fenced = [("x-skep-lock-token", token.as_str()), ("x-skep-fence", fence.as_str())];
     assert_eq!(node.dav("PUT", path, &fenced, "in time").await.status, 204);
@@ -425,6 +425,8 @@ async fn fencing_number_rejects_a_late_writer() {
         200,
         "reads ignore the fence"
     );
+    let shorter = [("if", &*format!("({token})")), ("timeout", "Second-1")];
+    assert_eq!(node.dav("LOCK", path, &shorter, Body::empty()).await.status, 200);
     // Keep writing until the lock expires and the write is rejected.
     let mut late = node.dav("PUT", path, &fenced, "still in time").await;
     for _ in 0..200 {
