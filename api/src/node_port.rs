@@ -1,4 +1,4 @@
-//! What the API asks of the node that runs it, apart from storing contents.
+//! Defines what the API asks of the node that runs it, apart from storing contents.
 
 use std::fmt;
 

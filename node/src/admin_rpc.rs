@@ -234,7 +234,8 @@ macro_rules! calls {
                 &self,
                 _request: Request<wire::ListWorkersRequest>,
             ) -> Result<Response<wire::ListWorkersReply>, Status> {
-                let workers = serde_json::json!(skep_cluster::status::workers::local(&self.metadata));
+                let workers = skep_cluster::status::workers::local(&self.metadata);
+                let workers = serde_json::json!(workers);
                 let details = self.parts.get().map(|parts| parts.details.report(&self.metadata));
                 Ok(Response::new(wire::ListWorkersReply {
                     json: workers.to_string(),

@@ -1,4 +1,4 @@
-//! What the API and the storage share, so that neither depends on the other: the trait
+//! Defines what the API and the storage share, so that neither depends on the other: the trait
 //! [`ChunkIo`], the types of the status, and the [errors](error_code) that clients see.
 //!
 //! Both sides keep one invariant: a file's bytes are durable before any metadata refers to them.
@@ -143,9 +143,9 @@ pub struct Written {
 
 /// The stored bytes behind a [`Written`]. Dropping the value deletes them.
 pub trait UnnamedContent: Send + Sync + fmt::Debug {
-    /// Inserts the content into the command, which must be a `PutFile` without content, and proposes
-    /// it to the datasource's group. The outcome determines whether the bytes are kept, so the
-    /// caller has nothing to clean up. To retry after an error, write the content again.
+    /// Inserts the content into the command, which must be a `PutFile` without content, and
+    /// proposes it to the datasource's group. The outcome determines whether the bytes are kept, so
+    /// the caller has nothing to clean up. To retry after an error, write the content again.
     ///
     /// # Errors
     /// See [`ProposeError`].

@@ -21,7 +21,7 @@ impl Service {
     /// Checks an action, and commits it unless this is a dry run.
     ///
     /// # Errors
-    /// As [`NodePort::prepare`](crate::node_port::NodePort::prepare), or the system group's refusal.
+    /// As [`crate::node_port::NodePort::prepare`], or the system group's refusal.
     pub async fn change_cluster(
         &self,
         proof: Authorized<Administer, Cluster>,

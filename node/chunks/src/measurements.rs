@@ -88,7 +88,7 @@ impl DeviceSizes {
 pub struct Measurements {
     /// The sizes of the devices.
     pub devices: DeviceSizes,
-    /// What each datasource stores.
+    /// The totals of each datasource.
     pub totals: BTreeMap<DatasourceId, GroupTotals>,
 }
 

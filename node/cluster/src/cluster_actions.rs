@@ -72,7 +72,7 @@ pub struct ClusterActions {
     pub transport: Arc<dyn ShardTransport>,
     /// The handle to the Raft groups.
     pub metadata: Metadata,
-    /// What this node knows of each device's health.
+    /// This node's view of each device's health.
     pub health: DeviceHealth,
     /// The connections to the other nodes.
     pub peers: NodePeers,

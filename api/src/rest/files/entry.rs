@@ -153,7 +153,7 @@ impl NodeFolder {
     /// Converts a member of the folder to a node.
     ///
     /// # Errors
-    /// [`ErrorCode::NameInvalid`](skep_ports::error_code::ErrorCode::NameInvalid) for an invalid name.
+    /// [`skep_ports::error_code::ErrorCode::NameInvalid`] for an invalid name.
     pub(crate) fn member(&self, entry: &Entry) -> Result<TreeNode, Failure> {
         Ok(self.descendant(entry, &name_of(&entry.name)?))
     }

@@ -62,7 +62,7 @@ pub enum Verdict {
 pub struct RollCall {
     /// Proves the questions and the answers.
     pub secret: JoinSecret,
-    /// What this node says of itself.
+    /// This node's own answer.
     pub own: EmptyNode,
     /// The RPC address that this node advertises.
     pub own_address: String,

@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - The stream either yields exactly `length` bytes or ends with an error.
-//! - A client that stops reading for [`crate::chunk_io::limits::UNREAD_TIME_MAX`] holds no memory except the
-//!   piece it has already received.
+//! - A client that stops reading for [`crate::chunk_io::limits::UNREAD_TIME_MAX`] holds no memory
+//!   except the piece it has already received.
 //! - A download never fails for lack of memory. If no whole chunk is available, or if the client is
 //!   too slow for one, it continues in short pieces.
 
