@@ -437,10 +437,11 @@ pub(crate) fn no_share() -> Failure {
     Failure::not_found("the share")
 }
 
-/// Builds the failure for a link that is unknown, closed, expired or out of downloads. It is the
-/// same in all these cases.
+/// Builds the failure for a link that is unknown, early, closed, expired or out of downloads. It is
+/// the same in all these cases.
 pub(crate) fn link_ended() -> Failure {
-    Failure::new(ErrorCode::NotFound, "This link does not exist or has ended.")
+    let why = "This link does not exist, has not started yet, or has ended.";
+    Failure::new(ErrorCode::NotFound, why)
 }
 
 fn forbidden(why: impl Into<String>) -> Failure {

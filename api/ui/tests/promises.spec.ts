@@ -237,4 +237,36 @@ test.describe('on a phone', () => {
     await page.getByRole('menuitem', { name: 'Add to favourites' }).tap();
     await expect(page.getByRole('toolbar', { name: 'Selection' })).toBeHidden();
   });
+
+  test('a long name keeps its end @long', async ({ page, admin }) => {
+    const name = 'Holiday at the lake with the whole family IMG_20240712_0042.txt';
+    await signIn(page, admin, `/f/${await folderWith(admin, { [name]: 'a' })}`);
+    await expect(names(page)).toHaveText([name]);
+    const drawn = await row(page, name)
+      .locator('.ext')
+      .evaluate((end) => getComputedStyle(end, '::before').content);
+    expect(drawn).toContain('2_0042');
+    await inspect(page, 'long-name');
+  });
+});
+
+test('a group can be renamed @long', async ({ page, admin }) => {
+  const [name, renamed] = [unique('North'), unique('South')];
+  await admin.call('PUT', `/a/user/${name}`, { IsGroup: true, GroupPath: '/', GroupLabel: name });
+  await signIn(page, admin, '/admin/roles');
+  await chooseAction(page, `/${name}`, 'Edit');
+  await inspect(page, 'rename-group');
+  await submit(page, 'Save group', { Name: renamed });
+  await expect(page.getByRole('cell', { name: renamed, exact: true })).toBeVisible();
+  await expect(page.getByRole('cell', { name, exact: true })).toBeHidden();
+});
+
+test('a refusal for a quota names sizes as the page does @long', async ({ page, admin }) => {
+  const ana = await admin.createUser('Ana');
+  await admin.call('PUT', `/a/user/${ana.login}`, { Attributes: { 'skep:quota_bytes': '9000' } });
+  await ana.put('personal-files/a.txt', 'a'.repeat(5000));
+  await signIn(page, ana, '/f/personal-files');
+  await upload(page, onDisk('b.txt', 'b'.repeat(5000)));
+  await expect(page.getByText(/enough room: .?5 KB.? of .?9 KB.? are used/)).toBeVisible();
+  await inspect(page, 'over-quota');
 });

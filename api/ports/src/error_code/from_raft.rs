@@ -91,9 +91,17 @@ impl From<Rejection> for Failure {
             Limit::CommandPace.count_refusal();
         }
         let (code, sentence) = sentence_of(rejection.code());
-        let detail = if rejection.detail.is_empty() {
+        // These codes have several causes, which their sentences do not cover.
+        let detail_says_all = matches!(
+            rejection.code(),
+            RejectionCode::Unsafe
+                | RejectionCode::TooFrequent
+                | RejectionCode::NotEmpty
+                | RejectionCode::IntoItself
+        );
+        let detail = if rejection.detail.is_empty() || rejection.detail == sentence {
             sentence.to_owned()
-        } else if matches!(rejection.code(), RejectionCode::Unsafe | RejectionCode::TooFrequent) {
+        } else if detail_says_all {
             rejection.detail
         } else {
             format!("{sentence} ({})", rejection.detail)

@@ -1,5 +1,6 @@
 import { t } from '../language/language';
 import { refusalText } from '../language/server';
+import { formatBytes, formatMoment } from './format';
 import { workspaceOf } from './session.svelte';
 
 /** The body of a refusal. */
@@ -51,11 +52,28 @@ const withLabels = (text: string) =>
     (slug) => workspaceOf(slug)?.label ?? slug,
   );
 
+const OVER_QUOTA =
+  /(?:the workspace (\S+) )?would hold \d+ (?:stored )?bytes; its quota is (\d+), of which (\d+)/;
+
+/** Returns a refusal with the names, sizes and times that the rest of the page shows. */
+function refusalOf({ code, message }: ApiError) {
+  const [, slug, quota, used] = OVER_QUOTA.exec(message) ?? [];
+  if (quota) {
+    const place = workspaceOf(slug)?.label;
+    const why = t`There isn’t enough room: ${formatBytes(+used)} of ${formatBytes(+quota)} are used. Delete something or ask for more.`;
+    return place ? `${place}: ${why}` : why;
+  }
+  return refusalText(code, message).replace(
+    /(?<= )\d{4}-\d\d-\d\dT[\d:]{8}Z(?=[ ),;]|$)/g,
+    (time) => formatMoment(Date.parse(time) / 1000),
+  );
+}
+
 /** Returns a sentence for people. A leading path keeps its spelling. */
 export function messageOf(error: unknown): string {
   if (error instanceof TypeError) return t`The server can't be reached. Check your connection.`;
   const message = error instanceof Error ? error.message : String(error);
-  const text = error instanceof ApiError ? refusalText(error.code, message) : message;
+  const text = error instanceof ApiError ? refusalOf(error) : message;
   return withLabels(text.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase())).replace(
     /[^.。]$/,
     '$&.',

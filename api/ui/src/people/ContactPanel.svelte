@@ -126,7 +126,12 @@
       >
         {t`Leave team`}
       </button>{/if}
-    {#if contact.Mine}<button class="btn btn-s btn-bad" onclick={remove}>{t`Delete`}</button>{/if}
+    {#if contact.Mine && (isTeam || contact.CanEdit)}<button
+        class="btn btn-s btn-bad"
+        onclick={remove}
+      >
+        {t`Delete`}
+      </button>{/if}
   </div>
   {#if facts.length}<dl class="facts">
       {#each facts as [term, value] (term)}<dt>{term}</dt>

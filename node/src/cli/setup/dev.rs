@@ -12,10 +12,10 @@ use crate::dev::{self, DevOptions};
 use crate::form::HomeLayout;
 
 const AFTER_HELP: &str = "\
-The nodes serve clients on ports P, P+1, and so on. Once all are ready, DIR/cluster.json lists
-the nodes, their process ids and the administrator's credentials. Running the command again with
-the same DIR restarts the same cluster. A killed node is not restarted; to start it yourself,
-run:
+The nodes serve clients on ports P, P+1, and so on, and each other on the ports from P+100. Once
+all are ready, DIR/cluster.json lists the nodes, their process ids and the administrator's
+credentials. Running the command again with the same DIR restarts the same cluster. A killed node
+is not restarted; to start it yourself, run:
   skep node --config DIR/n2/skep.toml
 
 Examples:

@@ -158,7 +158,7 @@ async fn every_closed_link_looks_like_an_unknown_one() {
     office.send(&office.ana, "DELETE", "/dav/personal-files/gone.txt").await;
     for below in ["", "/download", "/dav/plan.txt"] {
         let unknown = office.node.visit("GET", &format!("/public/unknown{below}"), &[], "").await;
-        assert!(unknown.text().contains("This link does not exist or has ended."));
+        assert!(unknown.text().contains("does not exist, has not started yet, or has ended"));
         for link in &closed {
             let answer = office.stranger("GET", link, below).await;
             assert_eq!((answer.status.as_u16(), answer.text()), (404, unknown.text()));

@@ -10,10 +10,11 @@
   let { parent, group, onclose }: { parent: string; group?: Group; onclose: () => void } = $props();
 
   const above = parent === '/' ? '' : parent;
-  let typed = $state('');
+  let typed = $state(group?.GroupLabel ?? '');
   let isApart = $state(group?.KeepApart ?? false);
 
-  const name = $derived(group?.GroupLabel ?? typed.trim());
+  const name = $derived(typed === group?.GroupLabel ? typed : typed.trim());
+  const isNamed = $derived(name !== group?.GroupLabel);
   const path = $derived(`${above}/${name}`);
   // An untouched box is not sent, so that it undoes nobody else's change.
   const KeepApart = $derived(isApart === !!group?.KeepApart ? undefined : isApart);
@@ -31,23 +32,25 @@
 
   /** Refuses a taken name, for which the call would change the group that has it. */
   async function check() {
-    const groups = group ? [] : await findGroups();
-    const taken = groups.find(({ FullPath }) => keyOf(FullPath) === keyOf(path));
+    const groups = isNamed ? await findGroups() : [];
+    const taken = groups.find(
+      ({ FullPath, Uuid }) => Uuid !== group?.Uuid && keyOf(FullPath) === keyOf(path),
+    );
     if (taken) throw new Error(t`There is already a group named ${taken.GroupLabel}`);
   }
 </script>
 
 <ChangeDialog
-  title={group ? name : t`New group`}
+  title={group?.GroupLabel ?? t`New group`}
   subtitle={above && t`Inside ${above.slice(1)}`}
   action={group ? t`Save group` : t`Create group`}
   disabled={!name}
   calls={[call]}
   {check}
-  command={commands.join('\n')}
+  command={group && isNamed ? undefined : commands.join('\n')}
   values={[name, isApart]}
   {onclose}
 >
-  {#if !group}<TextField label={t`Name`} required bind:value={typed} />{/if}
+  <TextField label={t`Name`} required bind:value={typed} />
   <KeepApartField bind:checked={isApart} />
 </ChangeDialog>

@@ -435,6 +435,10 @@
     .probe {
       block-size: max(56px, var(--row));
     }
+    /* The last row can be scrolled clear of a message. */
+    .lines {
+      margin-block-end: 96px;
+    }
     .has-wide-column :global(.c-when) {
       display: none;
     }
