@@ -47,12 +47,12 @@ mod words;
 pub(crate) use gateway::ChosenIndexes;
 use group_index::GroupIndex;
 use holders::IndexHolders;
-pub(crate) use index::{SearchHit, SubtreeKey};
+pub(crate) use index::{SearchHit, SubtreeKey, reveals_text};
 use keeper::IndexKeeper;
 pub(crate) use passage::Passage;
 pub(crate) use request::{HiddenSubtrees, SearchScope, SearchTerms, extension_of, tags_of};
 use text_queue::TextQueue;
-pub(crate) use words::joined as folded_words;
+pub(crate) use words::{folded_tag, joined as folded_words, searchable};
 
 /// The handle through which requests use the indexes. Cheap to clone.
 #[derive(Clone, Debug)]

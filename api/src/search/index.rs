@@ -23,17 +23,20 @@ use tantivy::{Index, IndexReader, IndexWriter, ReloadPolicy, TantivyDocument, Ta
 use super::limits;
 use super::request::{SearchScope, SearchTerms, extension_of};
 use super::text_turns::TextAccount;
+use super::words::spell_out;
 
 mod candidates;
 mod columns;
 mod document_set;
 mod encrypted_directory;
+mod folders;
 mod matching;
 mod segment_search;
 mod tokens;
 
 use columns::OpenColumns;
 use encrypted_directory::EncryptedDirectory;
+use folders::NamedFolders;
 use matching::MatchClass;
 use segment_search::{BestMatches, SegmentSearch};
 use tokens::TermSplitter;
@@ -88,14 +91,15 @@ pub(crate) struct SearchHit {
     pub(crate) chain: Vec<EntryId>,
     /// The class of the match and the time of modification. Greater is better.
     pub(super) rank: (u8, u64),
+    /// The class with which the entry itself matches each pattern, if names of folders took part.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) own_classes: Vec<Option<u8>>,
 }
 
-impl SearchHit {
-    /// Returns true if only a phrase or a part of a word in the text matched. Repeating such
-    /// searches spells out the text.
-    pub(crate) fn reveals_text(&self) -> bool {
-        self.rank.0 == MatchClass::TextDetail as u8
-    }
+/// Returns true for the class of a phrase or a part of a word in the text. Repeating such searches
+/// spells out the text.
+pub(crate) fn reveals_text(class: u8) -> bool {
+    class == MatchClass::TextDetail as u8
 }
 
 /// The searchable parts of an entry.
@@ -127,8 +131,9 @@ impl IndexUpdate {
     /// Returns the memory that the update takes while it waits for the index's writer.
     pub(super) fn size_bytes(&self) -> usize {
         let Self::Put(entry) = self else { return size_of::<Self>() };
-        // The document has each of these in two fields.
-        let words = 2 * (entry.name.len() + entry.tags.len() + entry.text.len());
+        // The document has each of these in two fields. Names and tags also have marks, and may
+        // have a second spelling.
+        let words = 8 * (entry.name.len() + entry.tags.len()) + 2 * entry.text.len();
         size_of::<IndexedEntry>() + size_of_val(entry.hit.chain.as_slice()) + words
     }
 }
@@ -153,7 +158,7 @@ pub(super) struct SearchIndex {
     text_starts: Field,
     extension: Field,
     author: Field,
-    /// The entry's kind, and [`UNREAD`] if that applies.
+    /// The entry's kind, its whole name and tags, and [`UNREAD`] if that applies.
     marks: Field,
     size: Field,
     mtime: Field,
@@ -304,6 +309,14 @@ impl SearchIndex {
                 document.add_text(field, words);
             }
         }
+        for (field, words) in [(self.name, &indexed.name), (self.tags, &indexed.tags)] {
+            spell_out(words).into_iter().for_each(|other| document.add_text(field, other));
+        }
+        let stem = indexed.name.rsplit_once('.').filter(|_| indexed.kind == EntryKind::File);
+        let names = stem.map(|(stem, _)| stem).into_iter().chain([indexed.name.as_str()]);
+        for mark in names.flat_map(tokens::name_marks).chain(tokens::tag_marks(&indexed.tags)) {
+            document.add_text(self.marks, mark);
+        }
         document.add_text(self.extension, extension_of(&indexed.name));
         document.add_bytes(self.author, &indexed.author);
         document.add_text(self.marks, indexed.kind.as_str_name());
@@ -327,8 +340,9 @@ impl SearchIndex {
         scopes: &[SearchScope],
         count: usize,
     ) -> tantivy::Result<Vec<SearchHit>> {
+        let folders = NamedFolders::find(self, terms, scopes)?;
         let mut hits =
-            self.best(count, |segment, best| segment.offer_matches(terms, scopes, best))?;
+            self.best(count, |segment, best| segment.offer_matches(terms, scopes, &folders, best))?;
         let tops: BTreeSet<EntryId> = scopes.iter().map(|scope| scope.top.entry).collect();
         for hit in &mut hits {
             hit.chain.retain(|id| tops.contains(id));
@@ -395,9 +409,16 @@ impl SearchIndex {
         for (number, segment) in (0..).zip(searcher.segment_readers()) {
             offer(&SegmentSearch { fields: self, segment, number }, &mut best)?;
         }
-        best.into_ranks()
-            .map(|(class, key, address)| self.hit(&searcher.doc(address)?, (class, key)))
-            .collect()
+        let mut own_classes = std::mem::take(&mut best.own_classes);
+        let mut hits = Vec::new();
+        for (class, key, address) in best.into_ranks() {
+            let hit = self.hit(&searcher.doc(address)?, (class, key))?;
+            hits.push(SearchHit {
+                own_classes: own_classes.remove(&address).unwrap_or_default(),
+                ..hit
+            });
+        }
+        Ok(hits)
     }
 
     fn hit(&self, document: &TantivyDocument, rank: (u8, u64)) -> tantivy::Result<SearchHit> {
@@ -409,6 +430,7 @@ impl SearchIndex {
             version: values(self.version).next().unwrap_or_default().to_vec(),
             chain: keys(self.within).map(|key| key.entry).collect(),
             rank,
+            own_classes: Vec::new(),
         })
     }
 }
@@ -463,7 +485,13 @@ mod tests {
     fn the_size_of_an_update_covers_its_document() {
         let key = SubtreeKey { datasource: DatasourceId(1), entry: EntryId::ROOT };
         let entry = IndexedEntry {
-            hit: SearchHit { key, version: Vec::new(), chain: Vec::new(), rank: (0, 0) },
+            hit: SearchHit {
+                key,
+                version: Vec::new(),
+                chain: Vec::new(),
+                rank: (0, 0),
+                own_classes: Vec::new(),
+            },
             kind: EntryKind::File,
             size: 0,
             mtime: 0,

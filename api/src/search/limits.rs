@@ -126,6 +126,21 @@ pub(super) const START_LETTERS_MIN: usize = 2;
 /// The number of letters up to which the starts of a text's words are terms of their own.
 pub(super) const PREFIX_LETTERS_MAX: usize = 4;
 
+/// The number of letters from which a word also matches inside another one.
+pub(super) const INNER_LETTERS_MIN: usize = 5;
+
+/// The length of the longest words in a text whose insides are indexed.
+pub(super) const COMPOUND_LETTERS_MAX: usize = 64;
+
+/// The number of terms after which the insides of a text's further words are not indexed.
+pub(super) const INNER_TERMS_MAX: usize = 200_000;
+
+/// The number of words up to which a query also looks at the names of the folders above an entry.
+pub(super) const FOLDER_WORDS_MAX: usize = 8;
+
+/// The number of folders that one of those words can stand for.
+pub(super) const NAMED_FOLDERS_MAX: usize = 200;
+
 /// The length of the longest runs of characters under which names and tags are indexed.
 pub(super) const GRAM_LETTERS: usize = 3;
 

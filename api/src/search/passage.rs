@@ -11,22 +11,26 @@ use super::words::{Word, words};
 /// Pieces of one line of text. The second, the fourth and so on are the matches.
 pub(crate) type Passage = Vec<String>;
 
-/// The patterns that a search looks for in texts, each with its folded words.
+/// The patterns that a search looks for in texts, each with its number and its folded words.
+/// The spellings of a pattern share their number.
 pub(super) struct PassageFinder {
-    patterns: Vec<(SearchPattern, Vec<String>)>,
+    patterns: Vec<(usize, SearchPattern, Vec<String>)>,
     with_typos: bool,
 }
 
 impl PassageFinder {
     pub(super) fn new(terms: &SearchTerms) -> Self {
-        let with_words = |pattern: SearchPattern| {
-            let folded = words(pattern.text()).map(|word| word.folded.into_owned()).collect();
-            (pattern, folded)
-        };
-        let all = [&terms.in_text, &terms.anywhere].map(|query| SearchPattern::parse(query));
-        let mut patterns: Vec<(SearchPattern, Vec<String>)> =
-            all.into_iter().flatten().map(with_words).collect();
-        patterns.sort_by_key(|(pattern, _)| std::cmp::Reverse(pattern.text().len()));
+        let strict = terms.with_whole_values();
+        let queries = strict.iter().chain([terms]).flat_map(|it| [&it.in_text, &it.anywhere]);
+        let mut all: Vec<_> = queries.flat_map(|query| SearchPattern::parse(query)).collect();
+        all.sort_by_key(|spellings| std::cmp::Reverse(spellings[0].text().len()));
+        let mut patterns = Vec::new();
+        for (number, spellings) in all.into_iter().enumerate() {
+            for pattern in spellings {
+                let folded = words(pattern.text()).map(|word| word.folded.into_owned()).collect();
+                patterns.push((number, pattern, folded));
+            }
+        }
         Self { patterns, with_typos: terms.with_typos }
     }
 
@@ -42,8 +46,14 @@ impl PassageFinder {
             }
         }
         let line = line_around(text, &best?.1);
-        let (mut pieces, mut done) = (Vec::new(), 0);
+        let mut ranges: Vec<Range<usize>> = Vec::new();
         for (_, range) in self.matches(&line) {
+            // A phrase includes the matches of its words.
+            ranges.retain(|earlier| earlier.start < range.start);
+            ranges.push(range);
+        }
+        let (mut pieces, mut done) = (Vec::new(), 0);
+        for range in ranges {
             let start = range.start.max(done);
             pieces.extend([line[done..start].to_owned(), line[start..range.end].to_owned()]);
             done = range.end;
@@ -54,29 +64,33 @@ impl PassageFinder {
 
     /// Returns the number of each matching pattern with its bytes, in the order of their ends.
     fn matches<'a>(&'a self, text: &'a str) -> impl Iterator<Item = (usize, Range<usize>)> + 'a {
-        let longest = self.patterns.iter().map(|(_, folded)| folded.len()).max().unwrap_or(0);
+        let longest = self.patterns.iter().map(|(_, _, folded)| folded.len()).max().unwrap_or(0);
         let mut recent: VecDeque<Word<'a>> = VecDeque::new();
         words(text).filter_map(move |word| {
             let end = word.range.end;
             recent.push_front(word);
             recent.truncate(longest);
-            self.patterns.iter().enumerate().find_map(|(number, (pattern, folded))| {
+            self.patterns.iter().find_map(|(number, pattern, folded)| {
                 let first = recent.get(folded.len().checked_sub(1)?)?;
                 let is_match = match pattern {
-                    SearchPattern::Start(_) => self.begins(pattern, &first.folded),
+                    SearchPattern::Start(_) => first.spellings().any(|it| self.fits(pattern, it)),
                     SearchPattern::Phrase(_) => {
-                        folded.iter().rev().zip(&recent).all(|(own, word)| *own == word.folded)
+                        let mut pairs = folded.iter().rev().zip(&recent);
+                        pairs.all(|(own, word)| word.spellings().any(|it| it == own.as_str()))
                     }
                 };
-                is_match.then_some((number, first.range.start..end))
+                is_match.then_some((*number, first.range.start..end))
             })
         })
     }
 
-    fn begins(&self, pattern: &SearchPattern, word: &str) -> bool {
+    fn fits(&self, pattern: &SearchPattern, word: &str) -> bool {
         let start = pattern.text();
         if word.starts_with(start) {
             return word == start || start.chars().count() >= limits::START_LETTERS_MIN;
+        }
+        if word.len() > start.len() && word.contains(start) && pattern.matches_inside() {
+            return true;
         }
         self.with_typos && pattern.typo_extent().is_some_and(|extent| is_near(start, word, extent))
     }

@@ -7,14 +7,15 @@ use skep_metadata::state::namespace::TAGS;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::EntryId;
 
-use super::SubtreeKey;
-use super::pattern::SearchPattern;
-use super::words::joined;
+use super::pattern::{SearchPattern, with_values_quoted};
+use super::words::{folded_tags, joined, searchable};
+use super::{SubtreeKey, limits};
 
 /// The conditions that every result meets.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct SearchTerms {
     pub(crate) in_name: String,
+    /// Whole tags, separated by commas.
     pub(crate) in_tags: String,
     pub(crate) in_text: String,
     pub(crate) anywhere: String,
@@ -22,6 +23,10 @@ pub(crate) struct SearchTerms {
     pub(crate) with_tags: bool,
     /// True if a word may also match with one typo.
     pub(crate) with_typos: bool,
+    /// True if some words of `anywhere` may be in the names of the folders above an entry. The
+    /// asker must then check each hit with [`super::SearchHit::class_for`].
+    #[serde(default)]
+    pub(crate) with_folders: bool,
     /// The user who wrote the current version. This selects only files.
     pub(crate) author: Option<[u8; 16]>,
     /// The allowed extensions in lower case, or none to allow all.
@@ -44,7 +49,35 @@ impl SearchTerms {
     pub(crate) fn may_have_typos(&self) -> bool {
         let all =
             [&self.in_name, &self.in_text, &self.anywhere].map(|query| SearchPattern::parse(query));
-        all.iter().flatten().any(|pattern| pattern.typo_extent().is_some())
+        all.iter().flatten().flatten().any(|pattern| pattern.typo_extent().is_some())
+    }
+
+    /// Returns a stricter search, in which each value with punctuation must occur as it was typed.
+    pub(crate) fn with_whole_values(&self) -> Option<Self> {
+        let mut strict = self.clone();
+        let mut differs = false;
+        for query in [&mut strict.in_name, &mut strict.in_text, &mut strict.anywhere] {
+            if let Some(quoted) = with_values_quoted(query) {
+                *query = quoted;
+                differs = true;
+            }
+        }
+        differs.then_some(strict)
+    }
+
+    /// Returns, for each pattern of `anywhere`, the parts of which a folder's name must have one.
+    /// The list is empty if folders do not count.
+    pub(crate) fn parts_of_folders(&self) -> Vec<Vec<String>> {
+        let patterns = SearchPattern::parse(&self.anywhere);
+        if !self.with_folders || !(2..=limits::FOLDER_WORDS_MAX).contains(&patterns.len()) {
+            return Vec::new();
+        }
+        patterns.iter().map(|all| all.iter().map(SearchPattern::part_of_label).collect()).collect()
+    }
+
+    /// Returns the folded tags that a result must have.
+    pub(super) fn wanted_tags(&self) -> impl Iterator<Item = String> {
+        folded_tags(&self.in_tags).filter(|tag| tag != "*")
     }
 
     /// Rechecks the search conditions on those properties of an entry that can change without a new
@@ -52,19 +85,20 @@ impl SearchTerms {
     pub(crate) fn admit(&self, entry: &Entry) -> bool {
         self.mtimes.contains(&entry.mtime)
             && (self.extensions.is_empty() || self.extensions.contains(&extension_of(&entry.name)))
+            && self.wanted_tags().all(|tag| folded_tags(&tags_of(entry)).any(|own| own == tag))
     }
 
     /// Returns a test for entries that are not in the index. It looks for all words in the name.
     pub(crate) fn name_test(&self) -> impl Fn(&Entry) -> bool {
         let patterns = [&self.in_name, &self.anywhere].map(|query| SearchPattern::parse(query));
-        let wanted: Vec<String> =
-            patterns.iter().flatten().map(|pattern| joined(pattern.text())).collect();
+        let parts = |all: &Vec<SearchPattern>| all.iter().map(|it| joined(it.text())).collect();
+        let wanted: Vec<Vec<String>> = patterns.iter().flatten().map(parts).collect();
         move |entry: &Entry| {
-            let name = joined(&entry.name);
+            let name = searchable([&entry.name]);
             self.admit(entry)
                 && self.kind.is_none_or(|kind| kind == entry.kind)
                 && self.sizes.contains(&entry.size)
-                && wanted.iter().all(|part| name.contains(part.trim()))
+                && wanted.iter().all(|parts| parts.iter().any(|part| name.contains(part.trim())))
         }
     }
 }
@@ -75,6 +109,9 @@ impl SearchTerms {
 pub(crate) struct SearchScope {
     pub(crate) top: SubtreeKey,
     pub(crate) left_out: Vec<HiddenSubtrees>,
+    /// The searchable names under which the caller sees the top. Its real name may be a secret.
+    #[serde(default)]
+    pub(crate) path: String,
 }
 
 /// Subtrees that are not searched, apart from some subtrees within them.

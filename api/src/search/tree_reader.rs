@@ -164,7 +164,13 @@ impl TreeReader {
         let (id, tags) = (entry_id(entry), tags_of(entry));
         let (version, chain) = (entry.version.to_vec(), [ancestors, &[id]].concat());
         Box::new(IndexedEntry {
-            hit: SearchHit { key: self.key(id), version, chain, rank: (0, 0) },
+            hit: SearchHit {
+                key: self.key(id),
+                version,
+                chain,
+                rank: (0, 0),
+                own_classes: Vec::new(),
+            },
             kind: entry.kind(),
             size: if entry.kind() == EntryKind::File { entry.size } else { 0 },
             mtime: entry.mtime,

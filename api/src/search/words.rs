@@ -9,15 +9,25 @@ use tantivy::tokenizer::{AsciiFoldingFilter, RawTokenizer, TokenFilter, TokenStr
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
+pub(super) const QUOTES: [char; 9] = ['"', '“', '”', '„', '«', '»', '「', '」', '＂'];
+
 /// A word of a text.
 #[derive(Clone, Debug)]
 pub(super) struct Word<'a> {
     /// The word without case and accents.
     pub(super) folded: Cow<'a, str>,
+    /// The same with its umlauts spelled out, if it has any.
+    pub(super) spelled_out: Option<String>,
     /// Its bytes in the text.
     pub(super) range: Range<usize>,
     /// True for a character of a script without spaces.
     pub(super) is_unspaced: bool,
+}
+
+impl Word<'_> {
+    pub(super) fn spellings(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(&*self.folded).chain(self.spelled_out.as_deref())
+    }
 }
 
 /// Returns the words of a text in their order.
@@ -31,7 +41,9 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = Word<'_>> {
         };
         while letters.next_if(continues).is_some() {}
         let end = letters.peek().map_or(text.len(), |(end, _)| *end);
-        Some(Word { folded: fold(&text[start..end]), range: start..end, is_unspaced })
+        let word = &text[start..end];
+        let spelled_out = spell_out(word).map(|other| fold(&other).into_owned());
+        Some(Word { folded: fold(word), spelled_out, range: start..end, is_unspaced })
     });
     all.filter(|word| !word.folded.is_empty())
 }
@@ -44,6 +56,49 @@ pub(crate) fn joined(text: &str) -> String {
         joined.push_str(&word.folded);
     }
     joined
+}
+
+/// Returns a text in which any part of one of these names can be looked up, in either spelling.
+pub(crate) fn searchable<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    let all = names.into_iter().flat_map(|name| [Some(name.clone()), spell_out(name)]);
+    all.flatten().map(|name| joined(&name) + "/").collect()
+}
+
+/// Returns a text as people write it on a keyboard without umlauts, or `None` if it has none.
+pub(super) fn spell_out(text: &str) -> Option<String> {
+    if text.is_ascii() || !text.contains(|letter| "äöüøåÄÖÜØÅ\u{308}\u{30a}".contains(letter))
+    {
+        return None;
+    }
+    let mut other = String::new();
+    for letter in text.nfc() {
+        match letter {
+            'ä' | 'Ä' => other.push_str("ae"),
+            'ö' | 'Ö' | 'ø' | 'Ø' => other.push_str("oe"),
+            'ü' | 'Ü' => other.push_str("ue"),
+            'å' | 'Å' => other.push_str("aa"),
+            _ => other.push(letter),
+        }
+    }
+    Some(other)
+}
+
+/// Returns a tag without case and accents. It keeps its signs, because `C++` is not `C#`.
+pub(crate) fn folded_tag(tag: &str) -> String {
+    let tag = tag.trim().trim_matches(QUOTES);
+    let mut folded = String::new();
+    let mut done = 0;
+    for word in words(tag) {
+        folded.extend([&tag[done..word.range.start], &*word.folded]);
+        done = word.range.end;
+    }
+    folded.push_str(&tag[done..]);
+    folded.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the folded tags of a list with commas.
+pub(super) fn folded_tags(list: &str) -> impl Iterator<Item = String> {
+    list.split(',').map(folded_tag).filter(|tag| !tag.is_empty())
 }
 
 fn fold(word: &str) -> Cow<'_, str> {

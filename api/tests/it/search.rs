@@ -15,6 +15,7 @@ mod greedy;
 mod meaning;
 mod past;
 mod pdf;
+mod ranking;
 mod rescans;
 mod sheets;
 

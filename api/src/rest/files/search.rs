@@ -49,7 +49,8 @@ pub(crate) struct NodeSearchRequest {
 }
 
 /// The conditions that every result must meet. A word matches any part of a name, and the start
-/// of a word in tags and texts. Words in quotation marks are a phrase.
+/// of a word in tags and texts, or from five letters any part. Words in quotation marks are a
+/// phrase.
 #[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(default, deny_unknown_fields, rename_all = "PascalCase")]
 #[schema(as = treeQuery)]
@@ -58,10 +59,10 @@ pub(crate) struct NodeSearchQuery {
     file_name: String,
     /// Words of the text.
     content: String,
-    /// Words of the name, the tags or the text.
+    /// Words of the name, the tags or the text. All but one may be in the names of folders above.
     #[serde(alias = "FileNameOrContent")]
     free_string: String,
-    /// Words of the tags.
+    /// Whole tags, separated by commas.
     tags: String,
     /// The login of the person who wrote the current version. This selects only files.
     author: String,
@@ -158,8 +159,8 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     if !query.author.is_empty() && terms.author.is_none() {
         folders.clear();
     }
-    // Punctuation is not indexed. On its own it matches nothing.
-    let words = [query.file_name, query.tags, query.content, query.free_string].concat();
+    // Punctuation is indexed only in whole tags. On its own it matches nothing else.
+    let words = [query.file_name, query.content, query.free_string].concat();
     if !words.trim_matches(['*', ' ']).is_empty() && !words.contains(char::is_alphanumeric) {
         folders.clear();
     }
@@ -265,6 +266,7 @@ impl NodeSearchQuery {
             anywhere: self.free_string.clone(),
             with_tags: caller.visible_notes().may_read(TAGS)?,
             with_typos: false,
+            with_folders: true,
             extensions: extensions.filter(|one| !one.is_empty()).collect(),
             kind: kind.map(i32::from),
             sizes: scaled(self.min_size..=self.max_size, 1)?,

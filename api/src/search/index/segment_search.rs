@@ -6,6 +6,7 @@
 //! words are rare, the sets of subtrees and marks are filled in only for their few candidates.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use skep_metadata::wire::meta::v1::EntryKind;
 use skep_placement::ids::EntryId;
@@ -13,12 +14,16 @@ use tantivy::schema::Field;
 use tantivy::schema::IndexRecordOption::Basic;
 use tantivy::{DocAddress, DocId, DocSet, Result, SegmentReader, Term};
 
+use super::candidates::CandidateSet;
 use super::document_set::DocumentSet;
+use super::folders::NamedFolders;
 use super::matching::PatternMatches;
+use super::tokens::TAG_MARK;
 use super::{ACCOUNT, MTIME, SIZE, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, term_of};
 use crate::search::limits;
 use crate::search::request::{SearchScope, SearchTerms};
 use crate::search::text_turns::TextAccount;
+use crate::search::words::joined;
 
 /// One segment that is being searched.
 pub(super) struct SegmentSearch<'a> {
@@ -32,12 +37,14 @@ impl SegmentSearch<'_> {
         &self,
         terms: &SearchTerms,
         scopes: &[SearchScope],
+        folders: &NamedFolders,
         best: &mut BestMatches,
     ) -> Result<()> {
-        if !self.has_scope(scopes)? {
+        let lacks_tags = !terms.with_tags && terms.wanted_tags().next().is_some();
+        if lacks_tags || !self.has_scope(scopes)? {
             return Ok(());
         }
-        let mut matches = PatternMatches::find(self, terms)?;
+        let mut matches = PatternMatches::find(self, terms, folders)?;
         let few = matches.few_candidates();
         let filter = SegmentFilter { search: self, among: few.as_deref() };
         let mut found = filter.in_scopes(scopes)?;
@@ -45,6 +52,23 @@ impl SegmentSearch<'_> {
             return Ok(());
         }
         filter.keep_required(terms, &mut found)?;
+        self.offer_in_rounds(terms, &mut matches, found, best)?;
+        if !folders.is_empty() {
+            best.settle();
+            let kept = best.kept.iter().map(|Reverse((_, _, address))| *address);
+            let here = kept.filter(|address| address.segment_ord == self.number);
+            best.own_classes.extend(here.map(|it| (it, matches.own_classes(it.doc_id))));
+        }
+        Ok(())
+    }
+
+    fn offer_in_rounds(
+        &self,
+        terms: &SearchTerms,
+        matches: &mut PatternMatches,
+        mut found: DocumentSet,
+        best: &mut BestMatches,
+    ) -> Result<()> {
         // A check can only lower a rank. So the search ends once the results are better than the
         // best unchecked candidate could be.
         for size in [2 * best.count, limits::ROUND_GROWTH * best.count] {
@@ -90,6 +114,47 @@ impl SegmentSearch<'_> {
             });
         }
         Ok(())
+    }
+
+    /// Offers the folders that have one of these parts in their names, the newest first.
+    pub(super) fn offer_folders(
+        &self,
+        parts: &[String],
+        scopes: &[SearchScope],
+        best: &mut BestMatches,
+    ) -> Result<()> {
+        let mut all = DocumentSet::empty(self.segment.max_doc());
+        for part in parts {
+            let mut names = CandidateSet::new(self.segment, self.fields.name)?.with_part(part)?;
+            if names.documents.is_empty() {
+                continue;
+            }
+            let filter = SegmentFilter { search: self, among: None };
+            let kind = EntryKind::Folder.as_str_name();
+            names.documents.intersect(&filter.with_word(self.fields.marks, kind)?);
+            let folders = names.documents.ascending();
+            names.confirm(&folders)?;
+            if !names.documents.is_empty() {
+                let are_few = names.documents.count() <= limits::FEW_CANDIDATES_MAX;
+                let filter =
+                    SegmentFilter { search: self, among: are_few.then_some(folders.as_slice()) };
+                names.documents.intersect(&filter.in_scopes(scopes)?);
+                all.unite(&names.documents);
+            }
+        }
+        let mtimes = self.fields.columns.get(self.segment, MTIME)?;
+        all.for_each(|document| {
+            if !self.segment.is_deleted(document) {
+                best.offer((0, mtimes.get_val(document), DocAddress::new(self.number, document)));
+            }
+        });
+        Ok(())
+    }
+
+    /// Returns the documents in any of these subtrees.
+    pub(super) fn within(&self, tops: &[SubtreeKey]) -> Result<DocumentSet> {
+        let terms = tops.iter().map(|top| term_of(self.fields.within, *top));
+        SegmentFilter { search: self, among: None }.with_any(terms)
     }
 
     /// Visits each file whose text is due, with its account and its rank in the order of reading.
@@ -148,12 +213,25 @@ impl SegmentFilter<'_> {
                 |extension: &String| Term::from_field_text(self.search.fields.extension, extension);
             found.intersect(&self.with_any(terms.extensions.iter().map(term))?);
         }
+        for tag in terms.wanted_tags() {
+            found.intersect(&self.with_tag(&tag)?);
+        }
         Ok(())
+    }
+
+    /// An index of release 0.3.0 has no marks for tags, so it suggests all that may contain this.
+    fn with_tag(&self, tag: &str) -> Result<DocumentSet> {
+        let SegmentSearch { segment, fields, .. } = *self.search;
+        let part = if joined(tag).is_empty() { " ".to_owned() } else { joined(tag) };
+        let mut found = CandidateSet::new(segment, fields.tags)?.with_part(&part)?.documents;
+        found.subtract(&self.with_word(fields.marks, TAG_MARK)?);
+        found.unite(&self.with_word(fields.marks, &format!("{TAG_MARK}{tag}"))?);
+        Ok(found)
     }
 
     fn in_scopes(&self, scopes: &[SearchScope]) -> Result<DocumentSet> {
         let mut all = DocumentSet::empty(self.search.segment.max_doc());
-        for SearchScope { top, left_out } in scopes {
+        for SearchScope { top, left_out, .. } in scopes {
             let term =
                 |&entry: &EntryId| term_of(self.search.fields.within, SubtreeKey { entry, ..*top });
             let mut inside = self.with_any([term(&top.entry)])?;
@@ -204,11 +282,13 @@ pub(super) struct BestMatches {
     kept: Vec<Reverse<MatchRank>>,
     /// The best rank that has been dropped.
     floor: Option<MatchRank>,
+    /// The results of [`PatternMatches::own_classes`], if the names of folders take part.
+    pub(super) own_classes: BTreeMap<DocAddress, Vec<Option<u8>>>,
 }
 
 impl BestMatches {
     pub(super) fn new(count: usize) -> Self {
-        Self { count, kept: Vec::new(), floor: None }
+        Self { count, kept: Vec::new(), floor: None, own_classes: BTreeMap::new() }
     }
 
     pub(super) fn offer(&mut self, rank: MatchRank) {

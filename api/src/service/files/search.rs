@@ -3,6 +3,7 @@
 //! Invariant: every result is read with the caller's rights at search time. Candidates that the
 //! caller may not see are neither returned nor counted.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
@@ -15,7 +16,9 @@ use tokio::time::Instant;
 
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadContent, ReadTree};
-use crate::search::{ChosenIndexes, Passage, SearchHit, SearchTerms, SubtreeKey, limits};
+use crate::search::{
+    ChosenIndexes, Passage, SearchHit, SearchTerms, SubtreeKey, limits, reveals_text,
+};
 use crate::service::collected_size::CollectedSize;
 use crate::service::content::verdict;
 use crate::service::files::tree::entry_id;
@@ -24,7 +27,7 @@ use crate::service::paths::place::Place;
 mod folder;
 pub(crate) mod past;
 
-use folder::SearchedFolder;
+use folder::{SearchedFolder, folders_above};
 
 /// The results of a search.
 #[derive(Debug, Default)]
@@ -80,6 +83,17 @@ pub(crate) async fn search(
     }
     outcome.found =
         visible_matches(caller, &mut indexes, &mut folders, &terms, count, memory).await?;
+    // The matches of whole values go first. They are a search of their own, so that a phrase which
+    // the caller may not search for changes neither the order nor the last result.
+    if let Some(strict) = terms.with_whole_values().filter(|_| outcome.found.len() > 1) {
+        let mut found =
+            visible_matches(caller, &mut indexes, &mut folders, &strict, count, memory).await?;
+        found.append(&mut outcome.found);
+        let mut known = BTreeSet::new();
+        found.retain(|(entry, place)| known.insert((place.datasource(), entry_id(entry))));
+        found.truncate(count);
+        outcome.found = found;
+    }
     // Only visible results decide this, or it would tell that a hidden file matches.
     if outcome.found.is_empty() && terms.may_have_typos() {
         let terms = SearchTerms { with_typos: true, ..terms };
@@ -152,27 +166,28 @@ async fn visible_matches(
 ) -> Result<Vec<(Entry, Place)>, Failure> {
     let (mut examined, mut found) = (BTreeSet::new(), Vec::new());
     // The first, small round is enough unless security policies hide many of the candidates.
-    for wanted in [2 * count, count + draw_hidden_max(caller.app().random())] {
+    'rounds: for wanted in [2 * count, count + draw_hidden_max(caller.app().random())] {
         let scopes = folders.iter().map(SearchedFolder::scope).collect();
         let mut hits = indexes.candidates(caller.app(), terms, scopes, wanted).await;
         let are_all = hits.len() < wanted;
         hits.retain(|hit| examined.insert(hit.key));
         for some in hits.chunks(limits::LOCATED_AT_ONCE) {
             let seen = verify(caller, folders, some, terms).await?;
-            for (entry, place) in &seen {
+            for (_, (entry, place)) in &seen {
                 memory.add_entry(entry, place.path().names())?;
             }
-            found.extend(seen.into_iter().filter(|(entry, _)| terms.admit(entry)));
+            found.extend(seen.into_iter().filter(|(_, (entry, _))| terms.admit(entry)));
             if found.len() >= count {
-                found.truncate(count);
-                return Ok(found);
+                break 'rounds;
             }
         }
         if are_all {
             break;
         }
     }
-    Ok(found)
+    // The index may have ranked a candidate by the name of a folder that the caller cannot see.
+    found.sort_by_key(|(class, (entry, _))| Reverse((*class, entry.mtime)));
+    Ok(found.into_iter().take(count).map(|(_, result)| result).collect())
 }
 
 /// Draws the number of hidden candidates after which a search gives up.
@@ -205,24 +220,28 @@ async fn locate_all(
     located
 }
 
-/// Reads each candidate through the first folder in which the caller can see it.
+/// Reads each candidate through the first folder in which the caller can see that it matches, and
+/// adds the class of that match.
 async fn verify(
     caller: &Caller,
     folders: &mut [SearchedFolder],
     hits: &[SearchHit],
     terms: &SearchTerms,
-) -> Result<Vec<(Entry, Place)>, Failure> {
+) -> Result<Vec<(u8, (Entry, Place))>, Failure> {
     let mut seen = BTreeMap::new();
+    let patterns = terms.parts_of_folders();
     for folder in folders {
         let mut open: Vec<&SearchHit> = hits.iter().collect();
         open.retain(|hit| folder.held(hit) && !seen.contains_key(&hit.key));
         if !open.is_empty() {
             let mut read = folder.read(caller, &open, terms).await?;
             for hit in open {
-                let result = read.remove(&hit.key);
-                let result =
-                    result.filter(|found| !hit.reveals_text() || may_read_text(caller, found));
-                seen.extend(result.map(|result| (hit.key, result)));
+                if let Some(result) = read.remove(&hit.key)
+                    && let Some(class) = hit.class_for(&patterns, || folders_above(&result.1))
+                    && (!reveals_text(class) || may_read_text(caller, &result))
+                {
+                    seen.insert(hit.key, (class, result));
+                }
             }
         }
     }

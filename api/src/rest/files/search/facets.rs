@@ -14,7 +14,7 @@ use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use crate::app::Caller;
-use crate::search::{limits, tags_of};
+use crate::search::{folded_tag, limits, tags_of};
 use crate::service::files::tree::is_folder;
 use crate::service::paths::place::Place;
 use crate::service::people::outsiders::Outsiders;
@@ -67,11 +67,17 @@ impl SearchCounts {
     ) -> Result<Self, Failure> {
         let mut counts = Self { has_more: found.len() > limits::COUNTED_MAX, ..Self::default() };
         let (mut tags, mut authors) = (Vec::new(), Vec::new());
+        // Tags that the filter takes for the same are counted under their first spelling.
+        let mut spellings: BTreeMap<String, String> = BTreeMap::new();
         for (entry, place) in found.iter().take(limits::COUNTED_MAX) {
             let text = tags_of(entry);
-            let own: BTreeSet<_> =
-                text.split(',').map(str::trim).filter(|it| !it.is_empty()).collect();
-            tags.extend(own.into_iter().take(limits::COUNTED_TAGS_MAX).map(str::to_owned));
+            let mut own = BTreeSet::new();
+            for tag in text.split(',').map(str::trim).take(limits::COUNTED_TAGS_MAX) {
+                own.insert(
+                    spellings.entry(folded_tag(tag)).or_insert_with(|| tag.to_owned()).clone(),
+                );
+            }
+            tags.extend(own.into_iter().filter(|tag| !tag.is_empty()));
             authors.extend(RecordId::try_from(entry.author.as_ref()).ok());
             counts.all += 1;
             *counts.workspaces.entry(place.workspace().slug.clone()).or_default() += 1;

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use skep_metadata::state::rights::{bits, rights_at};
 use skep_metadata::wire::meta::v1::{
-    Answer, Entry, EntryKind, EntryPath, Layer, LocateAnswer, LocateManyQuery, Reach, answer, query,
+    Answer, Entry, EntryKind, EntryPath, Layer, LocateAnswer, LocateManyQuery, Reach,
+    WorkspaceScope, answer, query,
 };
 use skep_placement::ids::EntryId;
 use skep_ports::error_code::Failure;
 
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
-use crate::search::{HiddenSubtrees, SearchHit, SearchScope, SearchTerms, SubtreeKey};
+use crate::search::{HiddenSubtrees, SearchHit, SearchScope, SearchTerms, SubtreeKey, searchable};
 use crate::service::files::tree::entry_id;
 use crate::service::paths::place::{Place, RECYCLE_BIN};
 use crate::service::{Service, id_bytes};
@@ -55,7 +56,8 @@ impl SearchedFolder {
         let hidden = denials.filter_map(|row| id_of(&row.entry)).chain(self.bin).collect();
         let mut left_out = vec![HiddenSubtrees { hidden, except: Vec::new() }];
         left_out.extend(layers.map(|layer| self.unreadable_in(layer)));
-        SearchScope { top: self.key, left_out }
+        let top = self.proof.subject();
+        SearchScope { top: self.key, left_out, path: shown_folders(top, top.path().below()) }
     }
 
     /// Returns the subtrees in which one layer of the caller's rights grants no right to read.
@@ -122,6 +124,18 @@ impl SearchedFolder {
             !found.has_only_bin_name && place.is_in_recycle_bin() && !top.is_in_recycle_bin();
         (!is_top_folder && !is_recycled).then_some((entry, place))
     }
+}
+
+/// Returns the searchable names of the folders above a result, as the caller sees them.
+pub(super) fn folders_above(place: &Place) -> String {
+    shown_folders(place, place.path().below().split_last().map_or(&[][..], |(_, above)| above))
+}
+
+/// The label of a cell counts, because it stands for the shared folder.
+fn shown_folders(place: &Place, names: &[String]) -> String {
+    let workspace = place.workspace();
+    let label = (workspace.scope() == WorkspaceScope::Room).then_some(&workspace.label);
+    searchable(label.into_iter().chain(names))
 }
 
 fn located(answer: Answer) -> Vec<LocateAnswer> {
