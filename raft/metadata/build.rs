@@ -53,6 +53,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".skep.meta.v1.Reach.past")
         .boxed(".skep.meta.v1.UndoPage.readers")
         .boxed(".skep.meta.v1.UserRecord.connected")
+        .boxed(".skep.meta.v1.UserRecord.invitation")
         .boxed(".skep.meta.v1.VersionProperties.hold")
         .boxed(".skep.meta.v1.VersionRecord.ended_in")
         .boxed(".skep.meta.v1.WorkspaceRecord.public_reading")

@@ -61,7 +61,7 @@ pub const RESET_LIFETIME: Duration = Duration::from_secs(1_200);
 /// The most accounts with one address that get a link for one request.
 pub(crate) const RESET_ACCOUNTS: usize = 10;
 /// The lifetime of an invitation.
-pub const INVITATION_LIFETIME: Duration = Duration::from_secs(48 * 3_600);
+pub const INVITATION_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// The maximum length of the query of an OAuth authorization request.
 pub const AUTHORIZATION_BYTES: usize = 2_048;
 /// The maximum number of scopes per token.

@@ -5,6 +5,7 @@ mod creators;
 mod factors;
 mod faulty_servers;
 mod help_desk;
+mod invitations;
 mod mail;
 mod mail_relays;
 mod mass_change;

@@ -36,7 +36,7 @@ pub(super) async fn request(
             text("Check your mail"),
             text(
                 "If this account has an email address, we have sent it a link for choosing a new \
-                 password.",
+                 password. If none arrives, ask the person who gave you the account.",
             ),
         ),
         Err(failure) => Door::at(&site).forgot(Some(failure)),
@@ -89,6 +89,7 @@ fn refusal(door: &Door, failure: Failure) -> Response {
     if failure.code != ErrorCode::Unauthorized {
         return door.dead_end(failure);
     }
-    let why = "This link was already used, or has expired. Sign in, or ask for a new one.";
+    let why = "This link was already used, or has expired. Sign in, or choose \"Forgot password?\" \
+               to get a new one.";
     door.password("", Some(Failure { detail: why.to_owned(), ..failure }))
 }

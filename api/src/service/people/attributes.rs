@@ -48,6 +48,8 @@ const EMAIL_UNCONFIRMED: &str = "skep:email_unconfirmed";
 const SIGNED_IN: &str = "skep:signed_in";
 /// The time at which the latest session began, in seconds since the Unix epoch.
 const LAST_SIGN_IN: &str = "skep:last_sign_in";
+/// The time of an invitation to the present address that is neither accepted nor revoked, likewise.
+const INVITED_AT: &str = "skep:invited_at";
 /// The stamp of the user's record. It is exposed as an attribute because clients send all
 /// attributes back with an update.
 pub(crate) const REVISION: &str = "skep:revision";
@@ -80,6 +82,9 @@ pub(crate) fn shown(
     show(sees_state || is_owner, SIGNED_IN, &(user.first_sign_in != 0).to_string());
     let last_sign_in = user.last_sign_in / 1_000_000;
     show(sees_state && last_sign_in != 0, LAST_SIGN_IN, &last_sign_in.to_string());
+    if let Some(stamp) = user.invited_at() {
+        show(sees_state || is_owner, INVITED_AT, &(stamp / 1_000_000).to_string());
+    }
     let locks = [(user.disabled, LOCKED_OUT), (user.must_change_password, CHANGE_PASSWORD)];
     let locks: Vec<&str> = locks.iter().filter(|lock| lock.0).map(|lock| lock.1).collect();
     show(sees_state && !locks.is_empty(), LOCKS, &serde_json::json!(locks).to_string());
@@ -134,7 +139,7 @@ impl AttributeEdit<'_> {
             }
             match name.as_str() {
                 ADDED_BY | SIGNED_IN | LAST_SIGN_IN | CONNECTOR | CONNECTOR_KIND
-                | EMAIL_UNCONFIRMED => {}
+                | EMAIL_UNCONFIRMED | INVITED_AT => {}
                 REVISION => return Err(outdated()),
                 LOCKS | QUOTA_BYTES | QUOTA_ENTRIES if helps && !self.viewer.is_admin() => {
                     set(&mut user, name, value)?;

@@ -23,6 +23,7 @@ use crate::service::id_bytes;
 use crate::service::mail::{Mail, language_for};
 use crate::service::paths::name::login_of;
 use crate::service::people::identity::record_id;
+use crate::service::sign_in::mailed::invite_new_address;
 
 /// The fields that a client sent for a user. Those that are absent stay unchanged.
 #[derive(Debug)]
@@ -69,6 +70,9 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
     }
     let was = plan.stored(&viewer)?;
     let saved = change(caller, |viewer| plan.command(viewer)).await?;
+    if let Some(was) = &was {
+        invite_new_address(service, was, Some(&saved.user), caller.context()).await;
+    }
     // The change is stored, so a failure to announce it must not fail the request.
     if let Some(was) = was
         && let Err(failure) = tell_old_address(caller, &saved, was).await
@@ -89,7 +93,9 @@ pub(super) fn check(viewer: &Viewer, form: &UserForm) -> Result<(), Failure> {
 /// to reset it, unnoticed.
 async fn tell_old_address(caller: &Caller, saved: &Viewer, was: UserRecord) -> Result<(), Failure> {
     let Some(is) = saved.view.user(record_id(&was.id))? else { return Ok(()) };
-    if is.email == was.email || was.email.is_empty() || was.email_unconfirmed {
+    // An invitation's former address is probably mistyped, and so a stranger's.
+    let is_unused = was.open_invitation().is_some() && was.password_phc.is_empty();
+    if is.email == was.email || was.email.is_empty() || was.email_unconfirmed || is_unused {
         return Ok(());
     }
     let language = language_for(caller.service(), [&was]);

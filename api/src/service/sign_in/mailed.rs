@@ -1,8 +1,10 @@
 //! Password resets and invitations: secrets (*tickets*) that arrive by mail and can be used once to
 //! set a password.
 //!
-//! Invariant: using such a ticket sets the password but does not sign the user in, so a stolen
-//! mailbox does not bypass a second factor.
+//! Invariants:
+//! - Using such a ticket sets the password but does not sign the user in, so a stolen mailbox does
+//!   not bypass a second factor.
+//! - A stranger can have an invitation repeated only to the address that it was sent to.
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
@@ -21,6 +23,7 @@ use crate::limits;
 use crate::request::account::run_blocking;
 use crate::request::context::RequestContext;
 use crate::service::mail::{Mail, language_for, sender_name, settings_of};
+use crate::service::people::identity::record_id;
 use crate::service::people::{Viewer, directory, help_desk};
 use crate::service::{Service, id_bytes};
 
@@ -32,6 +35,7 @@ struct TicketWording {
 
 impl Service {
     /// Mails a link for choosing a new password to each account that has this login or address.
+    /// An account whose invitation is open gets that again.
     ///
     /// Public: the answer is the same for every name, and takes a commit even if no account has it.
     pub(crate) async fn request_reset(
@@ -46,7 +50,13 @@ impl Service {
         let service = self.clone();
         let name = name.to_owned();
         let users = run_blocking(move || resettable(&service, &view, &name)).await?;
-        let mail = |user: &UserRecord| reset_mail(self, &settings, user, context);
+        let mail = |user: &UserRecord| {
+            if can_reset(user) {
+                reset_mail(self, &settings, user, context)
+            } else {
+                invitation_mail(self, &settings, user, None, context)
+            }
+        };
         let mut queues: Vec<_> = users.iter().filter_map(mail).collect();
         if queues.is_empty() {
             queues.push(QueueMails::default());
@@ -90,22 +100,10 @@ impl Service {
             let why = format!("{login} has already signed in, or is disabled");
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
-        let language = language_for(self, [&user, &sender.user]);
-        let why = language.fill(
-            "{0} has created an account for you. Your username is \"{1}\".",
-            &[&sender_name(&sender.user), &user.login],
-        );
-        let how = language.fill(
-            "Choose your password with this link. It works once, within {0} hours:",
-            &[&(limits::INVITATION_LIFETIME.as_secs() / 3_600)],
-        );
-        let subject = language.fill("You are invited to {0}", &[&site_name(self)]);
-        let wording = TicketWording { subject, text: format!("{why}\n\n{how}") };
-        let mut queue = self
-            .ticket_mail(&settings_of(view)?, &user, TokenKind::Invitation, wording, context)
-            .ok_or_else(|| {
-                Failure::new(ErrorCode::BadRequest, format!("{login} has no valid email address"))
-            })?;
+        let queue = invitation_mail(self, &settings_of(view)?, &user, Some(&sender.user), context);
+        let mut queue = queue.ok_or_else(|| {
+            Failure::new(ErrorCode::BadRequest, format!("{login} has no valid email address"))
+        })?;
         if !sender.subjects.is_admin() {
             queue.sender = sender.user.id;
         }
@@ -177,6 +175,59 @@ pub(crate) async fn send_reset(caller: &Caller, login: &str) -> Result<(), Failu
     service.propose_sign_in(&proof, What::QueueMails(queue), caller.context()).await.map(drop)
 }
 
+/// Invites the new address of a user whose invitation was open, because the change has ended its
+/// link. All who may change that address may also invite the user. `sender` is `None` for an
+/// operator. The change is stored, so a failure only leaves the user shown as not invited.
+pub(in crate::service) async fn invite_new_address(
+    service: &Service,
+    was: &UserRecord,
+    sender: Option<&UserRecord>,
+    context: &RequestContext,
+) {
+    if was.open_invitation().is_none() {
+        return;
+    }
+    let sending = async {
+        let view = service.metadata().system(context.deadline()).await?;
+        let user = view.user(record_id(&was.id))?;
+        let user = user.filter(|is| is.email != was.email && is.open_invitation().is_some());
+        let Some(user) = user else { return Ok(()) };
+        let queue = invitation_mail(service, &settings_of(&view)?, &user, sender, context);
+        let Some(mut queue) = queue else { return Ok(()) };
+        if let Some(sender) = sender.filter(|sender| !sender.admin) {
+            queue.sender = sender.id.clone();
+        }
+        service.propose_for_cluster(What::QueueMails(queue), context).await.map(drop)
+    };
+    let sent: Result<(), Failure> = Box::pin(sending).await;
+    if let Err(failure) = sent {
+        tracing::info!(%failure, "a corrected email address was not sent an invitation");
+    }
+}
+
+/// Writes an invitation. Without a `sender`, it is in the organisation's name.
+fn invitation_mail(
+    service: &Service,
+    settings: &MailSettings,
+    user: &UserRecord,
+    sender: Option<&UserRecord>,
+    context: &RequestContext,
+) -> Option<QueueMails> {
+    let language = language_for(service, [user].into_iter().chain(sender));
+    let site = site_name(service);
+    let why = language.fill(
+        "{0} has created an account for you. Your username is \"{1}\".",
+        &[&sender.map_or_else(|| site.clone(), sender_name), &user.login],
+    );
+    let how = language.fill(
+        "Choose your password with this link. It works once, within {0} days:",
+        &[&(limits::INVITATION_LIFETIME.as_secs() / (24 * 3_600))],
+    );
+    let subject = language.fill("You are invited to {0}", &[&site]);
+    let wording = TicketWording { subject, text: format!("{why}\n\n{how}") };
+    service.ticket_mail(settings, user, TokenKind::Invitation, wording, context)
+}
+
 fn reset_mail(
     service: &Service,
     settings: &MailSettings,
@@ -200,7 +251,12 @@ fn site_name(service: &Service) -> String {
     service.organisation_name().unwrap_or_else(|| "Skep".to_owned())
 }
 
-/// Returns the accounts with this login or address whose password can be reset by mail.
+/// An unconfirmed address may belong to the person who created the account, not to its user.
+fn can_reset(user: &UserRecord) -> bool {
+    !user.disabled && !user.password_phc.is_empty() && !user.email_unconfirmed
+}
+
+/// Returns the accounts with this login or address whose password can be set by mail.
 fn resettable(
     service: &Service,
     view: &SystemView,
@@ -213,8 +269,7 @@ fn resettable(
             users.extend(other);
         }
     }
-    // An unconfirmed address may belong to the person who created the account, not to its user.
-    users.retain(|user| !user.disabled && !user.password_phc.is_empty() && !user.email_unconfirmed);
+    users.retain(|user| can_reset(user) || user.invited_at().is_some());
     users.truncate(limits::RESET_ACCOUNTS);
     Ok(users)
 }

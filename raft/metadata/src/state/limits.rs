@@ -298,8 +298,10 @@ pub(crate) const SECOND_STEP_DOUBLINGS: u32 = 12;
 pub(crate) const NOTICE_MAIL_SECONDS: u64 = 600;
 /// The maximum size of the certificates that are trusted for the SMTP server.
 pub(crate) const MAIL_AUTHORITY_BYTES_MAX: usize = 16 * 1_024;
-/// The maximum number of valid password resets, and of valid invitations, per user.
+/// The maximum number of valid password resets, and of recent invitations, per user.
 pub(crate) const MAILED_TICKETS_MAX: usize = 3;
+/// The time for which an invitation counts as recent.
+pub(crate) const INVITATION_RECENT_MICROS: u64 = 3_600 * 1_000_000;
 /// The maximum number of mails that wait to be sent.
 pub(crate) const MAILS_QUEUED_MAX: u64 = 4_000;
 /// The number of attempts after which a mail can lose its place in a full queue.
@@ -341,6 +343,8 @@ pub const ORGANISATION_URL_BYTES_MAX: usize = 1_024;
 pub(crate) const OFFICE_SETTINGS_BYTES_MAX: usize = 64 * 1024;
 /// The maximum length of the name of an editor's lock, as WOPI fixes it.
 pub(crate) const EDITOR_LOCK_BYTES_MAX: usize = 1_024;
+/// The lifetime of an editor's lock, as WOPI fixes it.
+pub const EDITOR_LOCK_SECONDS: u64 = 30 * 60;
 /// The maximum number of stored policy groups.
 pub(crate) const POLICY_GROUPS_MAX: u64 = 256;
 /// The maximum encoded size of a policy group.

@@ -59,6 +59,7 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         last_sign_in: was.last_sign_in,
         is_orphaned: was.is_orphaned,
         awaits_invitation: was.awaits_invitation,
+        invitation: was.invitation.clone(),
         disabled_with_owner: was.disabled_with_owner && given.disabled_with_owner && given.disabled,
         profile: profile_of(given).into(),
         heir: Some(given.heir.clone()).filter(|_| given.disabled).unwrap_or_default(),

@@ -8,12 +8,14 @@ use skep_placement::ids::Stamp;
 
 use crate::command::accounts::{token, user};
 use crate::keys::{MailCountKey, MailKey, MailSettingsKey};
+use crate::level::Level;
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::Direction;
 use crate::wire::meta::v1::{
     Done, IssuedToken, MailCount, MailRecord, MailSettings, QueueMails, QueuedMail, RejectionCode,
+    SentInvitation, TokenKind, UserRecord,
 };
 
 /// Replaces the SMTP settings. Mails that are waiting for a retry become due at once, because they
@@ -99,7 +101,7 @@ fn charge(transaction: &mut Transaction<'_>, sender: &[u8], count: u64) -> Resul
 }
 
 /// Stores a ticket, unless the user already has several valid ones. The limit keeps anyone from
-/// flooding a mailbox.
+/// flooding a mailbox. Invitations last for days, so only the recent ones count.
 fn add_ticket(transaction: &mut Transaction<'_>, issued: &IssuedToken) -> Result<Done, Stop> {
     let ticket = required(issued.token.as_ref(), "ticket")?;
     let (key, account) = user::existing(transaction, &ticket.user)?;
@@ -107,9 +109,24 @@ fn add_ticket(transaction: &mut Transaction<'_>, issued: &IssuedToken) -> Result
     alike.retain(|other| {
         other.kind == ticket.kind && other.is_valid_ticket(&account, transaction.stamp())
     });
+    let mut detail = "this user has already been sent several links that are still valid";
+    let is_kept = ticket.kind() == TokenKind::Invitation && transaction.level() >= Level::FIVE;
+    if is_kept {
+        let since = transaction.stamp().saturating_sub(limits::INVITATION_RECENT_MICROS);
+        alike.retain(|other| other.created_at > since);
+        detail = "this user has just been sent several invitations; try again in an hour";
+    }
     if alike.len() >= limits::MAILED_TICKETS_MAX {
-        let detail = "this user has already been sent several links that are still valid";
         return Err(refuse(RejectionCode::LimitReached, detail));
+    }
+    if is_kept && ticket.ticket.as_ref().is_some_and(|details| details.email == account.email) {
+        let invitation = Some(Box::new(SentInvitation {
+            sent_at: transaction.stamp(),
+            email: account.email.clone(),
+            user_revision: account.revision,
+        }));
+        // `changed_at` stays, so that a form that is open for this user can still be saved.
+        transaction.put(&key, &UserRecord { invitation, ..account });
     }
     token::add(transaction, ticket, issued.lifetime_seconds)
 }
