@@ -32,6 +32,11 @@ enum DiscoveryError {
     TooLarge,
     #[error("its answer is no WOPI discovery document that lists a kind of file")]
     Malformed,
+    #[error(
+        "it sends browsers to {0}, which they refuse inside an https page; give the editor its \
+         public https address (in Collabora, set ssl.termination and server_name)"
+    )]
+    Insecure(String),
 }
 
 /// Returns the origin at which browsers reach the editor, if editing is on and works.
@@ -49,7 +54,7 @@ pub(super) async fn cached(app: &App, settings: OfficeSettings) -> Result<Arc<Di
     let fetched = if let Some(fetched) = known.take().filter(is_fresh) {
         fetched
     } else {
-        let result = fetch(&settings).await.map(Arc::new);
+        let result = fetch(app, &settings).await.map(Arc::new);
         FetchedDiscovery { settings, ended_at: Instant::now(), result }
     };
     health::report(app, fetched.result.as_ref().err());
@@ -61,9 +66,16 @@ pub(super) async fn cached(app: &App, settings: OfficeSettings) -> Result<Arc<Di
 }
 
 /// Asks the editor now. The error is a line for administrators.
-pub(super) async fn fetch(settings: &OfficeSettings) -> Result<Discovery, String> {
+pub(super) async fn fetch(app: &App, settings: &OfficeSettings) -> Result<Discovery, String> {
     let url = format!("{}/hosting/discovery", settings.editor_url);
-    let exchange = async { parse(&download(&url, &settings.authority).await?) };
+    let needs_https = app.options().public_url.as_ref().is_some_and(|it| it.starts_with("https:"));
+    let exchange = async {
+        let found = parse(&download(&url, &settings.authority).await?)?;
+        if needs_https && !found.origin.starts_with("https:") {
+            return Err(DiscoveryError::Insecure(found.origin));
+        }
+        Ok(found)
+    };
     let cause = match contain(limits::DISCOVERY_WAIT, exchange.boxed()).await {
         Ok(Ok(discovery)) => return Ok(discovery),
         Ok(Err(error)) => error_line(&error),

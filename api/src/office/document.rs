@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use ipnet::IpNet;
+use skep_metadata::state::limits::EDITOR_LOCK_SECONDS;
 use skep_metadata::state::rights::{bits, scoped_ids};
 use skep_metadata::wire::meta::v1::{
     Entry, LockKind, LockRecord, Precondition, RemoveLock, SetLock, VersionRecord, tree_command,
@@ -14,7 +15,7 @@ use skep_placement::ids::EntryId;
 use skep_ports::error_code::{ErrorCode, Failure};
 use skep_ports::secret::Secret;
 
-use super::{health, limits};
+use super::health;
 use crate::app::{App, Caller};
 use crate::auth::authenticator::by_token_hash;
 use crate::auth::rights::{ReadContent, ReadTree, WriteContent, WriteTree, if_allowed};
@@ -137,7 +138,7 @@ impl Document {
             tree_command::What::SetLock(SetLock {
                 path: Some(self.place.entry()),
                 token: id_bytes(caller.service().draw_id()),
-                lifetime_seconds: limits::LOCK_SECONDS,
+                lifetime_seconds: EDITOR_LOCK_SECONDS,
                 kind: LockKind::Editor.into(),
                 condition: Some(self.same_file()),
                 editor_name: new.to_owned(),

@@ -4,8 +4,6 @@ use std::time::Duration;
 
 /// The lifetime of an editor's token, which WOPI recommends.
 pub(super) const TOKEN_LIFETIME: Duration = Duration::from_secs(10 * 3_600);
-/// The lifetime of an editor's lock, which WOPI fixes.
-pub(super) const LOCK_SECONDS: u64 = 30 * 60;
 /// The time in which the editor must have sent its discovery document.
 pub(super) const DISCOVERY_WAIT: Duration = Duration::from_secs(5);
 /// The time for which a node reuses that document, or the failure to get it.

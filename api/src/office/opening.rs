@@ -20,6 +20,8 @@ pub(crate) struct OfficeOpenRequest {
     path: String,
     /// The language of the editor, such as `de-DE`. If empty, it is English.
     language: String,
+    /// Opens the file only for viewing, so that the editor does not lock it.
+    read_only: bool,
 }
 
 /// The form that opens a file in the editor.
@@ -65,7 +67,7 @@ pub(crate) async fn open(caller: &Caller, sent: OfficeOpenRequest) -> Result<Off
     // The editor would be refused too, but cannot tell the person why.
     file.check_verdict().await?;
     let name = file.entry.name;
-    let may_write = document.may_write().await?;
+    let may_write = !sent.read_only && document.may_write().await?;
     let wopi_src = format!("{}/_/wopi/files/{id}", settings.skep_url);
     let found = discovery::cached(caller.app(), settings).await?;
     let extension = name.rsplit_once('.').unwrap_or_default().1.to_ascii_lowercase();

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{ClusterCommand, OfficeSettings, cluster_command, command};
 use skep_placement::ids::GroupId;
 use skep_ports::error_code::{ErrorCode, Failure};
@@ -43,6 +44,8 @@ pub(crate) struct OfficeReport {
     enabled: bool,
     settings: OfficeSetup,
     formats: OfficeFormats,
+    /// The origin to which the editor sends browsers, as of this test or the latest set-up.
+    browser_origin: String,
     /// The latest call with a valid token that this node did not let in, if it is recent.
     last_refusal: String,
 }
@@ -67,13 +70,13 @@ pub(crate) async fn test(caller: &Caller, sent: OfficeSetup) -> Result<OfficeRep
     let _proof = caller.administer()?;
     let uses_stored = sent.editor_url.is_empty();
     let settings = if uses_stored { required(caller)? } else { checked(caller, sent)? };
-    Ok(report(caller, with_formats(settings).await?, uses_stored))
+    Ok(report(caller, with_formats(caller, settings).await?, uses_stored))
 }
 
 /// Stores the settings if the editor answers.
 pub(crate) async fn enable(caller: &Caller, sent: OfficeSetup) -> Result<OfficeReport, Failure> {
     let _proof = caller.administer()?;
-    store(caller, with_formats(checked(caller, sent)?).await?).await
+    store(caller, with_formats(caller, checked(caller, sent)?).await?).await
 }
 
 /// Switches editing off, which also stops the saves of open documents.
@@ -89,7 +92,11 @@ pub(super) fn required(caller: &Caller) -> Result<OfficeSettings, Failure> {
 
 async fn store(caller: &Caller, settings: OfficeSettings) -> Result<OfficeReport, Failure> {
     let proof = caller.administer()?;
-    let what = Some(cluster_command::What::PutOffice(settings.clone()));
+    let mut stored = settings.clone();
+    if caller.service().metadata().level() < Level::FIVE {
+        stored.browser_origin.clear();
+    }
+    let what = Some(cluster_command::What::PutOffice(stored));
     let what = command::What::Cluster(ClusterCommand { what });
     caller.service().propose(&proof, GroupId::SYSTEM, what, &caller.context().continued()).await?;
     health::set_refusal(caller.app(), None);
@@ -98,12 +105,17 @@ async fn store(caller: &Caller, settings: OfficeSettings) -> Result<OfficeReport
     Ok(report(caller, settings, is_enabled))
 }
 
-async fn with_formats(settings: OfficeSettings) -> Result<OfficeSettings, Failure> {
-    let found = discovery::fetch(&settings).await.map_err(|why| bad("EditorUrl", &why))?;
+async fn with_formats(
+    caller: &Caller,
+    settings: OfficeSettings,
+) -> Result<OfficeSettings, Failure> {
+    let found = discovery::fetch(caller.app(), &settings).await;
+    let found = found.map_err(|why| bad("EditorUrl", &why))?;
     let viewed = found.viewing.into_keys().filter(|it| !found.editing.contains_key(it)).collect();
     Ok(OfficeSettings {
         viewed_extensions: viewed,
         edited_extensions: found.editing.into_keys().collect(),
+        browser_origin: found.origin,
         ..settings
     })
 }
@@ -162,6 +174,7 @@ fn report(caller: &Caller, stored: OfficeSettings, enabled: bool) -> OfficeRepor
             edited: stored.edited_extensions,
             viewed: stored.viewed_extensions,
         },
+        browser_origin: stored.browser_origin,
         last_refusal: health::refusal(caller.app()).unwrap_or_default(),
     }
 }

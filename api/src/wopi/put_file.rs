@@ -13,7 +13,7 @@ use skep_ports::error_code::{ErrorCode, Failure};
 use super::{ITEM_VERSION, LOCK, file_info, header, locking, set_header};
 use crate::exchange::put_headers::DescribedUpload;
 use crate::exchange::wire;
-use crate::office::document::Document;
+use crate::office::document::{Document, LockChange};
 use crate::service::id_bytes;
 use crate::service::paths::instant;
 
@@ -55,7 +55,13 @@ pub(super) async fn answer(
             let is_known = !save.is_last && now.version.version == before.version;
             (now.etag(), if is_known { before.created_at } else { NO_VERSION })
         }
-        Err(failure) => return locking::conflict(document, failure).await,
+        Err(failure) => {
+            // The editor now asks the person. Their "Overwrite" has no time, so it needs the lock.
+            if failure.code == ErrorCode::PreconditionFailed && !lock.is_empty() {
+                drop(Box::pin(document.change_lock(LockChange::Take(lock))).await);
+            }
+            return locking::conflict(document, failure).await;
+        }
     };
     let stamp = if stamp == NO_VERSION { save.based_at.max(NO_VERSION) } else { stamp };
     let mut response = wire::answer(json!({ "LastModifiedTime": file_info::time(stamp) }));

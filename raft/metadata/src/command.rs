@@ -17,6 +17,7 @@ mod machines;
 mod past;
 mod session;
 
+pub(crate) use self::files::editor_save::waive_quota;
 pub use contents::collect::is_due;
 pub use described::described;
 pub(crate) use described::{

@@ -97,8 +97,8 @@ pub(crate) async fn list(
     Ok(answer(LocksResponse { locks: seen.locks.iter().map(message_of).collect() }))
 }
 
-/// Breaks the locks on an entry. Administrators break all of them, and other users those whose
-/// holder may no longer change the entry.
+/// Breaks the locks on an entry. Administrators break all of them, and other users an office
+/// editor's and those whose holder may no longer change the entry.
 #[utoipa::path(
     delete,
     path = "/a/skep/locks/{path}",

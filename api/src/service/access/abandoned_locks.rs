@@ -1,7 +1,8 @@
 //! Removes locks whose holders have lost the right to change the locked entry. Otherwise somebody
-//! who was removed from a cell could keep everyone else out for days. People can also remove the
-//! lock of an editor that they have opened, which may have crashed.
+//! who was removed from a cell could keep everyone else out for days. All who may change a file
+//! can also remove an editor's lock. If that editor still runs, it saves without the lock.
 
+use bytes::Bytes;
 use skep_metadata::state::rights::{self, Holder, Question, bits};
 use skep_metadata::wire::meta::v1::{
     HeldLock, LockKind, LocksQuery, RemoveLock, answer, query, tree_command,
@@ -39,12 +40,9 @@ impl Service {
         locks.retain(|held| {
             target.chain.last().is_some_and(|entry| held.entry == entry.0.as_slice())
         });
-        // Others may still be working in a document whose holder has lost the right.
         let is_of_editor =
             |held: &HeldLock| held.lock.as_ref().is_some_and(|it| it.kind() == LockKind::Editor);
-        let (mut own, mut locks): (Vec<_>, Vec<_>) = locks.into_iter().partition(is_of_editor);
-        let user = proof.actor().user;
-        own.retain(|held| held.lock.iter().flat_map(|it| &it.owner).any(|it| it.user == user));
+        let (of_editors, mut locks): (Vec<_>, Vec<_>) = locks.into_iter().partition(is_of_editor);
         if !locks.is_empty() {
             let view = self.metadata().system(context.deadline()).await?;
             let now = self.now_micros();
@@ -60,19 +58,22 @@ impl Service {
                 !editors.groups_only && editors.lines.iter().all(|line| line.holder != owner)
             });
         }
-        locks.extend(own);
+        locks.extend(of_editors);
         if locks.is_empty() {
-            let why = "you can only break the lock of your own editor, or one whose holder may no \
+            let why = "you can only break an office editor's lock, or one whose holder may no \
                        longer change the entry";
             return Err(Failure::new(ErrorCode::Forbidden, why));
         }
         let mut broken = 0;
         for lock in locks.into_iter().filter_map(|held| held.lock) {
+            // A lock that is not named by its token needs the right to change the entry.
+            let is_named = lock.kind() == LockKind::Editor;
             let remove = RemoveLock {
                 path: path.clone(),
-                token: lock.token,
+                token: if is_named { Bytes::new() } else { lock.token },
+                kind: lock.kind,
+                editor_name: lock.editor_name,
                 anybodys: true,
-                ..RemoveLock::default()
             };
             let what = tree_command::What::RemoveLock(remove);
             broken += self.propose_tree(&proof, what, &context.once()).await?.done.count;

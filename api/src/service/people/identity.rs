@@ -14,9 +14,9 @@ use crate::auth::authenticator::Authenticator;
 use crate::auth::rights::{Action, Administer, Authorized, Cluster, Subject};
 use crate::limits;
 use crate::request::context::RequestContext;
-use crate::service::sign_in::mailed::invite_new_address;
 use crate::service::lookup::workspace_named;
 use crate::service::paths::name::login_of;
+use crate::service::sign_in::mailed::invite_new_address;
 use crate::service::{Service, id_bytes, is_outdated};
 
 /// The settings of a new user.
@@ -182,7 +182,8 @@ impl Service {
             let view = self.metadata().system(context.deadline()).await?;
             let was = by_login(&view, login)?;
             change.check_heir(&view, &was)?;
-            let put = PutUser { changed_at_was: was.changed_at, user: Some(change.of(was.clone())) };
+            let put =
+                PutUser { changed_at_was: was.changed_at, user: Some(change.of(was.clone())) };
             let done =
                 self.propose_identity(&proof, identity_command::What::PutUser(put), context).await;
             if done.is_ok() && change.email.is_some() {

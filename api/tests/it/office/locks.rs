@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{FILE, LOCK};
+use super::{FILE, LOCK, OPEN};
 use crate::access::{Office, request};
+use crate::harness::stand_in_editor::EditorSession;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lock_belongs_to_all_editors_who_know_its_name() {
@@ -90,8 +91,6 @@ async fn the_others_work_on_when_the_first_editor_leaves() {
     assert_eq!(hand_over().await, 200);
     office.expect_wopi(&first[0], "PUT a 401").await;
 
-    let url = format!("/a/skep/locks/{FILE}");
-    assert_eq!(node.status_as(bob, "DELETE", &url, Value::Null).await, 403);
     let second = office.edit(bob, FILE).await;
     office.expect_wopi(&second, "REFRESH_LOCK a 200\nPUT a 200\nUNLOCK a 200").await;
     office.node.stop().await;
@@ -112,5 +111,43 @@ async fn a_person_breaks_the_own_editors_lock_and_a_content_lock_leaves_others_r
     node.call_as(ana, "PUT", "/a/user-meta/update", json!({"MetaDatas": [lock]})).await;
     assert_eq!(office.info(&own).await["UserCanWrite"], true);
     assert_eq!(office.info(&other).await["UserCanWrite"], false);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn all_who_may_change_a_file_can_break_the_lock_that_its_list_shows() {
+    let (office, _editor) = Office::editing(&[FILE]).await;
+    let Office { node, admin, ana, bob } = &office;
+    let is_marked = async || {
+        let path = "/a/skep/list/common-files/team";
+        let list = node.rest(&ana.token, "GET", path, &Value::Null).await;
+        list.text().contains(r#""skep:editor_lock":"true""#)
+    };
+    let session = office.edit(admin, FILE).await;
+    assert!(!is_marked().await);
+    office.expect_wopi(&session, "LOCK a 200").await;
+    assert!(is_marked().await);
+    let refused = office.dav(ana, "PUT", FILE, "other").await.text();
+    assert!(refused.contains("Unlock"), "{refused}");
+
+    let url = format!("/a/skep/locks/{FILE}");
+    office.set(&bob.id, "read", FILE).await;
+    assert_eq!(node.status_as(bob, "DELETE", &url, Value::Null).await, 403);
+    assert_eq!(node.call_as(ana, "DELETE", &url, Value::Null).await["Broken"], "1");
+    assert!(!is_marked().await);
+    office.expect(ana, &format!("PUT {FILE} other 204")).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_document_that_is_only_viewed_cannot_be_locked() {
+    let path = "common-files/a.docx";
+    let (office, _editor) = Office::editing(&[path]).await;
+    let wanted = json!({"Path": path, "ReadOnly": true});
+    let form = office.node.call_as(&office.ana, "POST", OPEN, wanted).await;
+    assert!(form["Url"].to_string().contains("/word/view?"), "{form}");
+    let session = EditorSession::of(&form);
+    assert_eq!(office.info(&session).await["UserCanWrite"], false);
+    office.expect_wopi(&session, "GET 200\nLOCK a 404\nPUT a 404").await;
     office.node.stop().await;
 }

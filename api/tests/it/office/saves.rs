@@ -127,3 +127,54 @@ async fn a_save_follows_its_file_and_never_reaches_another_of_that_name() {
     office.expect_wopi(&session, "INFO 404\nLOCK a 404").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_editor_whose_lock_was_broken_saves_on_and_can_overwrite_when_asked() {
+    let (office, _editor) = Office::editing(&[FILE]).await;
+    let Office { node, ana, bob, .. } = &office;
+    let session = office.edit(bob, FILE).await;
+    let first = office.info(&session).await;
+    office.expect_wopi(&session, "LOCK a 200").await;
+    node.call_as(ana, "DELETE", &format!("/a/skep/locks/{FILE}"), Value::Null).await;
+    let saved = office.save(&session, &first, "unlocked").await;
+    assert_eq!(saved.status, 200, "{}", saved.text());
+    office.expect_wopi(&session, "PUT a 409 -").await;
+
+    office.expect(ana, &format!("PUT {FILE} other 204")).await;
+    for _attempt in 0..2 {
+        let stale = office.save(&session, &saved.json(), "stale").await;
+        assert_eq!(stale.json()["COOLStatusCode"], 1010);
+    }
+    office.expect_wopi(&session, "PUT a 200\nUNLOCK a 200").await;
+    assert_eq!(office.history().await, ["PUT a 200", "other", "unlocked", "first"]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_last_save_exceeds_a_quota_once_under_its_lock() {
+    let own = "personal-files/own/a.txt";
+    let (office, _editor) = Office::editing(&[own]).await;
+    let Office { node, admin, ana, .. } = &office;
+    let quota = json!({"Attributes": {"skep:quota_bytes": "10"}});
+    node.call_as(admin, "PUT", "/a/user/ana", quota).await;
+    let session = office.edit(ana, own).await;
+    let last = [(LOCK, "a"), ("x-cool-wopi-isexitsave", "true")];
+    // The sizes take the three paths of an upload. In the second round, the lock has been lost.
+    for (size, is_locked) in [(100, true), (60_000, false), (300_000, true)] {
+        if is_locked {
+            office.expect_wopi(&session, "LOCK a 200").await;
+        }
+        let base = office.info(&session).await;
+        let work = "x".repeat(size);
+        assert_eq!(office.save(&session, &base, &work).await.status, 413);
+        for _attempt in 0..2 {
+            office.save_last(&session, &base, &work).await;
+        }
+        office.expect_wopi(&session, "LOCK a 200").await;
+        assert_eq!(office.wopi(&session, "PUT", &last, &format!("{work}y")).await.status, 413);
+        office.expect_wopi(&session, "UNLOCK a 200").await;
+        assert_eq!(office.dav(ana, "GET", own, "").await.text(), work);
+    }
+    office.expect(ana, "PUT personal-files/b.txt more 507").await;
+    office.node.stop().await;
+}

@@ -4,6 +4,7 @@ use std::io::{Cursor, Read};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
+use skep_api::app::AppOptions;
 
 use super::{FILE, OPEN, SETTINGS};
 use crate::access::Office;
@@ -53,6 +54,25 @@ async fn settings_are_tested_and_the_editors_templates_are_filled() {
         assert_eq!(node.status_as(ana, "POST", OPEN, wrong).await, 400);
     }
     office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_address_for_browsers_is_shown_and_must_suit_an_https_site() {
+    let public_url = Some("https://files.example".to_owned());
+    let node = Node::start_with(AppOptions { public_url, ..AppOptions::default() }).await;
+    let admin = node.admin().await;
+    let editor = StandInEditor::start().await;
+    node.call_as(&admin, "PUT", SETTINGS, editor.settings()).await;
+    let shown = node.call_as(&admin, "GET", SETTINGS, Value::Null).await;
+    assert_eq!(shown["BrowserOrigin"], "https://editor.example");
+    editor.answer_with(Some(&DISCOVERY.replace("https://editor.example", "http://inner:9980")));
+    for (method, path) in [("PUT", SETTINGS), ("POST", TEST)] {
+        let refused = node.rest(&admin.token, method, path, &editor.settings()).await;
+        assert_eq!(refused.status, 400);
+        let why = refused.text();
+        assert!(why.contains("http://inner:9980") && why.contains("server_name"), "{why}");
+    }
+    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

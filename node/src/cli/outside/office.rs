@@ -86,10 +86,13 @@ fn described(report: &Value) -> String {
         return "office editing is off".to_owned();
     }
     let settings = &report["settings"];
+    let origin = report["browser_origin"].as_str().filter(|origin| !origin.is_empty());
     let lines = format!(
-        "office editing is on (experimental)\neditor: {}\nit calls from: {}\n\
-         it reaches Skep at: {}\nit edits {} kinds of file, and shows {} more\n{}",
+        "office editing is on (experimental)\neditor: {}\nbrowsers open it at: {}\n\
+         it calls from: {}\nit reaches Skep at: {}\n\
+         it edits {} kinds of file, and shows {} more\n{}",
         text(&settings["editor_url"]),
+        origin.unwrap_or("unknown; run `skep office test`"),
         text(&settings["networks"]),
         text(&settings["skep_url"]),
         items(&report["formats"]["edited"]).len(),

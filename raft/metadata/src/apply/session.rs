@@ -149,7 +149,9 @@ fn execute_new(transaction: &mut Transaction<'_>, command: &Command) -> Result<W
     if_header::check(transaction, command)?;
     let what = command::apply(transaction, command)?;
     lock::check_fence_met(transaction, command)?;
-    quota::check(transaction, &before)?;
+    if let Some((save, refusal)) = quota::check(transaction, &before)? {
+        command::waive_quota(transaction, save, refusal)?;
+    }
     if let Some(asked) = &command.idempotency {
         idempotent::keep(transaction, asked, &what)?;
     }

@@ -6,7 +6,7 @@ pub(super) mod batch;
 pub(super) mod chat;
 pub(super) mod copy_entry;
 pub(super) mod delete_entry;
-mod editor_save;
+pub(super) mod editor_save;
 pub(super) mod folder;
 pub(super) mod freeze;
 pub(super) mod level1;

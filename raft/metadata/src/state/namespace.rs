@@ -8,6 +8,8 @@ pub const BOOKMARK: &str = "bookmark";
 pub const TAGS: &str = "usermeta-tags";
 /// The namespace that shows who has locked a file.
 pub const CONTENT_LOCK: &str = "content_lock";
+/// The note of a file that an office editor has locked. It is never stored.
+pub const EDITOR_LOCK: &str = "skep:editor_lock";
 /// The required prefix of custom namespaces.
 pub const OWN_PREFIX: &str = "usermeta-";
 /// The prefix under which WebDAV properties are stored. They are accessible only through WebDAV,

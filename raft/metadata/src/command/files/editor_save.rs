@@ -2,23 +2,26 @@
 //!
 //! Invariants:
 //! - A save replaces only the version that the editor has changed, if it names one. It needs the
-//!   editor's lock, unless the file is empty or it is the last save.
+//!   editor's lock, unless it names the current version, the file is empty or it is the last save.
 //! - A last save is never lost to a conflict, and never displaces newer work: it becomes a version,
 //!   and the same command makes the newer content current again.
+//! - A last save exceeds the quota of a folder at most once under one lock.
 
 use skep_placement::ids::{ContentId, RecordId, VersionId};
 
 use super::{activity, put_file};
-use crate::keys::{Descending, VersionKey};
+use crate::keys::{Descending, LockKey, VersionKey};
+use crate::level::Level;
 use crate::state::contents::content;
 use crate::state::files::path::Located;
 use crate::state::files::tree::Target;
 use crate::state::files::{entry, lock, precondition};
-use crate::state::read;
-use crate::state::rejection::{Stop, id, refuse};
+use crate::state::rejection::{Stop, id, refuse, required};
 use crate::state::transaction::Transaction;
+use crate::state::{limits, read};
 use crate::wire::meta::v1::{
-    Done, EditorSave, NoticeKind, NoticeRecord, PutFile, RejectionCode, VersionRecord,
+    Done, EditorSave, LockKind, LockRecord, NoticeKind, NoticeRecord, PutFile, RejectionCode,
+    SetLock, VersionRecord,
 };
 
 const KEPT: &str = "Saved by the editor after somebody else had changed the file";
@@ -40,7 +43,8 @@ pub(super) fn put(
     let key = |number| VersionKey { entry: file.entry, number: Descending(number) };
     let current = read::expect(transaction.state(), &key(file.current.version_number))?;
     let is_outdated = save.based_at != 0 && save.based_at != current.created_at;
-    let may_write = holds_lock || current.size == 0;
+    let is_current = save.based_at == current.created_at && transaction.level() >= Level::FIVE;
+    let may_write = holds_lock || is_current || current.size == 0;
     // Without the lock, only the stamp can show that nobody else has written.
     let is_conflict = is_outdated || (!may_write && save.based_at == 0);
     if is_conflict && (is_outdated || save.is_last) {
@@ -66,6 +70,35 @@ pub(super) fn put(
         saved = restore(transaction, target, &saved, current, save)?;
     }
     Ok(Done { entry: Some(entry::show(transaction.state(), &saved, false)?), ..Done::default() })
+}
+
+/// Records in the editor's lock that its last save has exceeded a quota, and takes that lock again
+/// if it was lost. Returns `refusal` if the lock already records that.
+pub(crate) fn waive_quota(
+    transaction: &mut Transaction<'_>,
+    command: &PutFile,
+    refusal: Stop,
+) -> Result<(), Stop> {
+    let save = required(command.editor.as_deref(), "conditions of the save")?;
+    let take = SetLock {
+        path: command.path.clone(),
+        token: save.restoring_version.clone(),
+        lifetime_seconds: limits::EDITOR_LOCK_SECONDS,
+        kind: LockKind::Editor.into(),
+        editor_name: save.lock.clone(),
+        ..SetLock::default()
+    };
+    let taken = super::lock::set(transaction, &take)?;
+    let key = LockKey {
+        entry: id(&taken.entry.unwrap_or_default().entry, "entry id")?,
+        token: id(&taken.lock.unwrap_or_default().token, "lock token")?,
+    };
+    let held = read::expect(transaction.state(), &key)?;
+    if held.has_exceeded_quota {
+        return Err(refusal);
+    }
+    transaction.put(&key, &LockRecord { has_exceeded_quota: true, ..held });
+    Ok(())
 }
 
 /// Makes the newer work current again under its author's name, and tells both authors.

@@ -11,6 +11,7 @@ use skep_placement::ids::EntryId;
 
 use super::put_file;
 use crate::keys::{Counter, LockByAccountKey, LockExpiryKey, LockKey};
+use crate::level::Level;
 use crate::state::access::reach;
 use crate::state::buckets::versioned_guard;
 use crate::state::files::lock::{self, StoredLock, is_live, is_owner};
@@ -90,6 +91,8 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
         chain: located.chain.iter().map(|folder| bytes_of(*folder)).collect(),
         account: transaction.account_bytes(),
         editor_name: command.editor_name.clone(),
+        is_announced: command.kind() == LockKind::Editor && transaction.level() >= Level::FIVE,
+        has_exceeded_quota: false,
     };
     versioned_guard::check_lock(transaction, &located, &lock)?;
     lock::put(transaction, &key, &lock)?;
@@ -413,7 +416,7 @@ fn sweep(transaction: &mut Transaction<'_>, limit: usize) -> Result<usize, State
         let key = LockKey { entry: row.entry, token: row.token };
         let lock = read::expect(transaction.state(), &key)?;
         lock::delete(transaction, &key, &lock)?;
-        if lock.kind() == LockKind::Content {
+        if lock::is_shown(&lock) {
             let located = locate_locked(transaction, row.entry)?;
             lock::record_change(transaction, &located, &lock);
         }

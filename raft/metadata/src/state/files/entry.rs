@@ -132,7 +132,7 @@ fn version_etag(version: &[u8]) -> Result<String, StateError> {
     read::stored_id::<VersionId>(version, "a version id").map(|version| version.to_string())
 }
 
-/// Returns an entry's shared notes, plus a note for its content lock. Skips the scan if `by_id`
+/// Returns an entry's shared notes, plus the notes for its locks. Skips the scan if `by_id`
 /// shows that the entry never had a note.
 pub(crate) fn notes(
     state: &dyn ReadState,
@@ -151,7 +151,7 @@ pub(crate) fn notes(
             });
         notes = rows.collect::<Result<Vec<EntryMeta>, StateError>>()?;
     }
-    notes.extend(content_lock(state, entry)?);
+    notes.extend(lock_notes(state, entry)?);
     Ok(notes)
 }
 
@@ -169,20 +169,22 @@ pub(crate) fn own_note(
         .map(|record| EntryMeta { namespace: namespace::BOOKMARK.to_owned(), json: record.json }))
 }
 
-/// Presents the content lock as Cells clients expect it: a note that contains the holder's login.
-fn content_lock(state: &dyn ReadState, entry: EntryId) -> Result<Option<EntryMeta>, StateError> {
+/// Presents locks as notes. Cells clients expect the holder's login in that of the content lock.
+fn lock_notes(state: &dyn ReadState, entry: EntryId) -> Result<Vec<EntryMeta>, StateError> {
     if read::get(state, &TotalsKey {})?.is_none_or(|totals| totals.locks == 0) {
-        return Ok(None);
+        return Ok(Vec::new());
     }
     let stamp = read::get(state, &StampKey {})?.unwrap_or(0);
-    let held = lock::on(state, entry)?
-        .into_iter()
-        .find(|(_, lock)| lock.kind() == LockKind::Content && lock::is_live(lock, stamp));
-    let login = held.and_then(|(_, lock)| lock.owner).map(|owner| owner.login);
-    Ok(login.map(|login| EntryMeta {
-        namespace: namespace::CONTENT_LOCK.to_owned(),
-        json: json_text(&login),
-    }))
+    let mut held = lock::on(state, entry)?;
+    held.retain(|(_, lock)| lock::is_shown(lock) && lock::is_live(lock, stamp));
+    let notes = held.into_iter().filter_map(|(_, lock)| {
+        let (name, json) = match lock.kind() {
+            LockKind::Content => (namespace::CONTENT_LOCK, json_text(&lock.owner?.login)),
+            _ => (namespace::EDITOR_LOCK, "true".to_owned()),
+        };
+        Some(EntryMeta { namespace: name.to_owned(), json })
+    });
+    Ok(notes.collect())
 }
 
 /// Encodes text as a JSON string.

@@ -262,14 +262,18 @@ fn charge(transaction: &Transaction<'_>, lock: &LockRecord) {
     transaction.state().charge(lock.chain.len() * limits::READS_PER_LOCK_ROW);
 }
 
-/// Reports a change of a content lock in the feed, because clients display content locks with the
-/// entry.
+/// Returns true if clients display the lock with its entry.
+pub(crate) fn is_shown(lock: &LockRecord) -> bool {
+    lock.kind() == LockKind::Content || lock.is_announced
+}
+
+/// Reports a change of a lock in the feed, if clients display it.
 pub(crate) fn record_change(
     transaction: &mut Transaction<'_>,
     located: &Located,
     lock: &LockRecord,
 ) {
-    if lock.kind() == LockKind::Content {
+    if is_shown(lock) {
         feed::record_change(transaction, TreeChange::in_place(ChangeKind::Lock, located, false));
     }
 }
@@ -376,7 +380,11 @@ fn pass(transaction: &mut Transaction<'_>, covering: &[StoredLock]) -> Result<()
     };
     let blocked = live.iter().find(blocks);
     if let Some(held) = blocked {
-        return Err(refuse(RejectionCode::Locked, described(transaction.sight(), held)?));
+        let mut detail = described(transaction.sight(), held)?;
+        if held.1.is_announced {
+            detail.push_str("; close the document, or choose \"Unlock\" in the web page");
+        }
+        return Err(refuse(RejectionCode::Locked, detail));
     }
     let fence = transaction.fence();
     if fence != 0

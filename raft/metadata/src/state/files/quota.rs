@@ -2,7 +2,8 @@
 //!
 //! Invariants: a command that increases usage never leaves it above a quota. Usage that is already
 //! above a quota may still shrink. Quotas never block internal maintenance of accepted data, such
-//! as re-encoding, or moving an entry to the recycle bin.
+//! as re-encoding, or moving an entry to the recycle bin. The one exception is an office editor's
+//! last save, which may exceed the byte quotas of folders, but no other limit.
 
 use skep_placement::ids::EntryId;
 
@@ -17,8 +18,8 @@ use crate::state::transaction::Transaction;
 use crate::store::StateError;
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::{
-    Command, ContentCommand, DatasourceLimits, EntryPath, FolderSums, GroupTotals, QuotaLimit,
-    RejectionCode, content_command,
+    Command, ContentCommand, DatasourceLimits, EntryPath, FolderSums, GroupTotals, PutFile,
+    QuotaLimit, RejectionCode, TreeCommand, content_command, tree_command,
 };
 
 /// The usage before a command, for everything that has a quota.
@@ -26,6 +27,8 @@ pub(crate) struct UsageBefore<'a> {
     folders: Vec<FolderUsage<'a>>,
     datasource: Option<(DatasourceLimits, GroupTotals)>,
     device_room_bytes: Option<u64>,
+    /// The command, if it is an office editor's last save.
+    last_save: Option<&'a PutFile>,
 }
 
 /// A folder's quota and its previous usage. A folder that did not exist counts as empty.
@@ -47,14 +50,23 @@ pub(crate) fn before<'a>(
     }
     let limits = if is_maintenance(command) { None } else { transaction.get(&LimitsKey {})? };
     let datasource = limits.map(|limits| (limits, transaction.totals()));
-    Ok(UsageBefore { folders, datasource, device_room_bytes: command.device_room_bytes })
+    let last_save = last_save(command).filter(|_| transaction.level() >= Level::FIVE);
+    Ok(UsageBefore { folders, datasource, device_room_bytes: command.device_room_bytes, last_save })
 }
 
-/// Rejects a command that has increased usage beyond a quota.
-pub(crate) fn check(
+fn last_save(command: &Command) -> Option<&PutFile> {
+    let Some(What::Tree(TreeCommand { what: Some(what) })) = &command.what else { return None };
+    let tree_command::What::PutFile(put) = what else { return None };
+    put.editor.as_ref()?.is_last.then_some(put)
+}
+
+/// Rejects a command that has increased usage beyond a quota. If it is a last save that exceeds
+/// only byte quotas of folders, returns it with the rejection, which the caller may waive.
+pub(crate) fn check<'a>(
     transaction: &mut Transaction<'_>,
-    before: &UsageBefore<'_>,
-) -> Result<(), Stop> {
+    before: &UsageBefore<'a>,
+) -> Result<Option<(&'a PutFile, Stop)>, Stop> {
+    let mut waivable = None;
     // Recycling must work even at the quota, so newly created bins do not count.
     let bins = transaction.bins_made();
     let mut tightest: Option<(EntryId, &QuotaLimit)> = None;
@@ -71,8 +83,11 @@ pub(crate) fn check(
         let was = was
             .filter(|(before, _)| *before == folder)
             .map_or_else(FolderSums::default, |(_, sums)| sums);
-        check_limit(is.bytes, was.bytes, quota.bytes_max, &quota.name, "bytes")
-            .map_err(|stop| with_bin(transaction, folder, stop).unwrap_or_else(Stop::Failed))?;
+        if let Err(stop) = check_limit(is.bytes, was.bytes, quota.bytes_max, &quota.name, "bytes") {
+            let stop = with_bin(transaction, folder, stop)?;
+            let Some(save) = before.last_save else { return Err(stop) };
+            waivable = Some((save, stop));
+        }
         check_limit(
             entries(&is).saturating_sub(bins),
             entries(&was),
@@ -102,11 +117,12 @@ pub(crate) fn check(
         )?;
         allowance::check(transaction, limits, was)?;
     }
-    let Some((folder, quota)) = tightest else { return Ok(()) };
+    let Some((folder, quota)) = tightest else { return Ok(waivable) };
     let part = before.datasource.as_ref().and_then(|(limits, was)| {
         allowance::PartRoom::of(limits, was.stored_bytes, transaction.totals().stored_bytes)
     });
-    quota_charge::add(transaction, folder, quota, room_bytes, part)
+    quota_charge::add(transaction, folder, quota, room_bytes, part)?;
+    Ok(waivable)
 }
 
 /// Returns true for internal maintenance of chunks that the cluster has already accepted.
