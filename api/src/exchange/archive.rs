@@ -19,6 +19,7 @@ use bytes::Bytes;
 use futures_util::{TryStreamExt, stream};
 use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use skep_metadata::query::path_bytes;
+use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{EntryId, VersionId};
@@ -33,6 +34,7 @@ use crate::exchange::download::{DownloadMode, attachment};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;
+use crate::service::audit::refused_item::refused_at;
 use crate::service::collected_size::CollectedSize;
 use crate::service::content::{OpenFile, unrestored};
 use crate::service::files::tree::{StatRequest, entry_id, is_folder};
@@ -179,6 +181,7 @@ impl Archive {
                 }
             }
         }
+        audit_withheld(caller, &walk);
         self.selected.push((walk.into_proof(), name));
         Ok(())
     }
@@ -276,6 +279,14 @@ impl Archive {
         let proof = proof.also_in_part(&service.metadata().system_stale(), &path)?;
         service.open_listed(proof, (entry.id, entry.version), &context).await
     }
+}
+
+/// Records in the audit log that an archive lacks files that the caller may not download.
+fn audit_withheld(caller: &Caller, walk: &TreeWalk<ReadContent>) {
+    let Some(folder) = walk.withheld_in() else { return };
+    let why = "files that may not be downloaded were left out of the archive";
+    let failure = refused_at(folder, bits::DOWNLOAD, Failure::new(ErrorCode::Forbidden, why));
+    caller.app().refusals().note(&failure, caller.context(), folder.path().to_string());
 }
 
 /// Authorizes a path. The top level of a workspace stands for all roots that the caller may see.

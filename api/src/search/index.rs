@@ -44,6 +44,7 @@ use tokens::TermSplitter;
 /// The names of the numeric columns.
 const SIZE: &str = "size";
 const MTIME: &str = "mtime";
+const STORED_AT: &str = "stored_at";
 const TEXT_DUE: &str = "text_due";
 const ACCOUNT: &str = "account";
 
@@ -109,6 +110,8 @@ pub(super) struct IndexedEntry {
     pub(super) kind: EntryKind,
     pub(super) size: u64,
     pub(super) mtime: u64,
+    /// The stamp at which a file's current version was stored, or a folder was last changed.
+    pub(super) stored_at: u64,
     pub(super) name: String,
     pub(super) tags: String,
     /// The id of the version's author. It is empty for a folder.
@@ -162,6 +165,7 @@ pub(super) struct SearchIndex {
     marks: Field,
     size: Field,
     mtime: Field,
+    stored_at: Field,
     text_due: Field,
     account: Field,
 }
@@ -196,6 +200,7 @@ impl SearchIndex {
             ["extension", "marks"].map(|field| schema.add_text_field(field, STRING));
         let [size, mtime, text_due, account] =
             [SIZE, MTIME, TEXT_DUE, ACCOUNT].map(|field| schema.add_u64_field(field, FAST));
+        let stored_at = schema.add_u64_field(STORED_AT, FAST);
         schema.add_bytes_field(super::text::TEXT_EDITION, STORED);
         let index = open_or_replace(folder, &schema.build(), disk_key)?;
         let damaged = match disk_key {
@@ -230,6 +235,7 @@ impl SearchIndex {
             marks,
             size,
             mtime,
+            stored_at,
             text_due,
             account,
         })
@@ -325,6 +331,7 @@ impl SearchIndex {
         }
         document.add_u64(self.size, indexed.size);
         document.add_u64(self.mtime, indexed.mtime);
+        document.add_u64(self.stored_at, indexed.stored_at);
         document.add_u64(self.text_due, indexed.text_due.unwrap_or(0));
         document.add_u64(self.account, indexed.account.0);
         document
@@ -495,6 +502,7 @@ mod tests {
             kind: EntryKind::File,
             size: 0,
             mtime: 0,
+            stored_at: 0,
             name: String::new(),
             tags: (0..70).map(|number| format!("{number:013}")).collect::<Vec<_>>().join(","),
             author: Bytes::new(),

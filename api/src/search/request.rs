@@ -37,6 +37,9 @@ pub(crate) struct SearchTerms {
     pub(crate) sizes: RangeInclusive<u64>,
     /// The allowed modification times in microseconds.
     pub(crate) mtimes: RangeInclusive<u64>,
+    /// True if equal matches are ordered by the time of storing, instead of that of modification.
+    #[serde(default)]
+    pub(crate) by_storing: bool,
 }
 
 impl SearchTerms {

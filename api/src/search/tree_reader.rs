@@ -174,6 +174,7 @@ impl TreeReader {
             kind: entry.kind(),
             size: if entry.kind() == EntryKind::File { entry.size } else { 0 },
             mtime: entry.mtime,
+            stored_at: if entry.stored_at == 0 { entry.changed_at } else { entry.stored_at },
             name: entry.name.clone(),
             tags: tags[..tags.floor_char_boundary(limits::TAGS_BYTES_MAX)].to_owned(),
             author: entry.author.clone(),

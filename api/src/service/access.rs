@@ -1,7 +1,6 @@
 //! Grants and denials as administrators edit them, and questions about the rights that result.
 
-use skep_metadata::state::rights::Target;
-use skep_metadata::wire::meta::v1::{Query, StatQuery, answer, query};
+use skep_metadata::wire::meta::v1::{LocateAnswer, Query, StatQuery, answer, query};
 use skep_ports::error_code::Failure;
 
 use super::Service;
@@ -20,15 +19,19 @@ mod open_alone;
 pub(crate) mod security;
 
 impl Service {
-    /// Finds a place's ancestors without checking rights, to work out who has access to it.
-    async fn target_at(&self, place: &Place, context: &RequestContext) -> Result<Target, Failure> {
+    /// Finds an entry with its notes and ancestors without checking rights, to see who has access.
+    async fn target_at(
+        &self,
+        place: &Place,
+        context: &RequestContext,
+    ) -> Result<LocateAnswer, Failure> {
         place.refuse_top_level()?;
         let missing = || Failure::not_found(&place.path().to_string());
-        let stat = StatQuery { path: Some(place.entry()), ..StatQuery::default() };
+        let stat = StatQuery { path: Some(place.entry()), with_meta: true, ..StatQuery::default() };
         let question = Query { what: Some(query::What::Stat(stat)), reach: None };
         let found = self.metadata().query(place.group(), question, context.deadline()).await?;
         let Some(answer::What::Entry(entry)) = found.what else { return Err(missing()) };
-        let (datasource, entry) = (place.datasource(), entry_id(&entry));
-        Ok(self.located(datasource, entry, context).await?.ok_or_else(missing)?.target(datasource))
+        let located = self.located(place.datasource(), entry_id(&entry), context).await?;
+        Ok(LocateAnswer { entry: Some(entry), ..located.ok_or_else(missing)? })
     }
 }

@@ -9,7 +9,9 @@
 pub(crate) mod chat;
 pub(crate) mod concerned;
 pub(crate) mod digest;
+mod former_names;
 mod mass_change;
+mod mentions;
 mod notify;
 pub(crate) mod reads;
 pub(crate) mod shown;

@@ -82,7 +82,8 @@ impl Node {
     }
 
     async fn person_made_by(&self, maker: &Person, login: &str, fields: Value) -> Person {
-        let made = self.call_as(maker, "PUT", &format!("/a/user/{login}"), fields).await;
+        let path = format!("/a/user/{}", login.replace(' ', "%20"));
+        let made = self.call_as(maker, "PUT", &path, fields).await;
         let (admin, wanted) = (self.admin().await, json!({"UserLogin": login, "Label": "test"}));
         let token = self.call_as(&admin, "POST", "/a/auth/token/personal", wanted).await;
         let token = text_of(&token["AccessToken"]);

@@ -173,8 +173,9 @@ async fn filters_apply_and_the_newest_match_comes_first() {
     let tag = json!({"Metadatas": [{"Namespace": "usermeta-tags", "JsonMeta": "\"png\""}]});
     node.rest(&admin, "POST", &format!("/a/meta/set/{old}"), &tag).await;
     node.mkdir("common-files/hives").await;
-    let cases: [(Value, &[&str]); 10] = [
+    let cases: [(Value, &[&str]); 11] = [
         (json!({"Type": "LEAF"}), &[&new, &middle, &old]),
+        (json!({"Type": "LEAF", "LastStoredFirst": true}), &[&middle, &new, &old]),
         (json!({"FileName": "h", "Type": "COLLECTION"}), &["common-files/hives"]),
         (json!({"Extension": "jpg, PNG"}), &[&new, &old]),
         (json!({"MinSize": 2, "MaxSize": 2}), &[&new]),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_placement::ids::VersionId;
 use skep_ports::error_code::{ErrorCode, Failure};
 
-use super::{Archive, DownloadProof};
+use super::{Archive, DownloadProof, audit_withheld};
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
 use crate::service::content::unrestored;
@@ -71,6 +71,7 @@ pub(crate) async fn plan(
                 }
             }
         }
+        audit_withheld(caller, &walk);
     }
     archive.selected.push((proof, String::new()));
     archive.check_names_differ()?;

@@ -90,6 +90,8 @@ pub(crate) struct NodeSearchQuery {
     /// The latest modification, in Unix seconds.
     #[serde(deserialize_with = "number")]
     max_date: i64,
+    /// Orders by the time at which the current version was stored, instead of the file's own date.
+    last_stored_first: bool,
 }
 
 /// A page of results, best first.
@@ -271,6 +273,7 @@ impl NodeSearchQuery {
             kind: kind.map(i32::from),
             sizes: scaled(self.min_size..=self.max_size, 1)?,
             mtimes: scaled(self.min_date..=self.max_date, 1_000_000)?,
+            by_storing: self.last_stored_first,
         })
     }
 

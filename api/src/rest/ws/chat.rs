@@ -342,11 +342,27 @@ fn messages_json(
             "AuthorName": user.as_ref().map_or(author.login.as_str(), label_of),
         });
         fields["Author"] = author.login.into();
+        if let Some(pieces) = pieces_of(&message.text, &message.mention_bounds) {
+            fields["Pieces"] = pieces.into();
+        }
         fields["Message"] = message.text.into();
         fields["Timestamp"] = seconds(message.stamp).to_string().into();
         shown.push(fields);
     }
     Ok(shown)
+}
+
+/// Cuts a text that has mentions into pieces, of which every second one is a mention.
+fn pieces_of<'a>(text: &'a str, bounds: &[u32]) -> Option<Vec<&'a str>> {
+    let mut pieces = Vec::new();
+    let mut start = 0;
+    for bound in bounds {
+        let end = usize::try_from(*bound).ok()?;
+        pieces.push(text.get(start..end)?);
+        start = end;
+    }
+    pieces.push(text.get(start..)?);
+    (!bounds.is_empty()).then_some(pieces)
 }
 
 fn parse_id(text: &str) -> Result<RecordId, Failure> {

@@ -19,7 +19,7 @@ use super::document_set::DocumentSet;
 use super::folders::NamedFolders;
 use super::matching::PatternMatches;
 use super::tokens::TAG_MARK;
-use super::{ACCOUNT, MTIME, SIZE, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, term_of};
+use super::{ACCOUNT, MTIME, SIZE, STORED_AT, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, term_of};
 use crate::search::limits;
 use crate::search::request::{SearchScope, SearchTerms};
 use crate::search::text_turns::TextAccount;
@@ -98,9 +98,11 @@ impl SegmentSearch<'_> {
     ) -> Result<()> {
         let sizes = self.fields.columns.get(self.segment, SIZE)?;
         let mtimes = self.fields.columns.get(self.segment, MTIME)?;
+        let order = if terms.by_storing { STORED_AT } else { MTIME };
+        let times = self.fields.columns.get(self.segment, order)?;
         let is_any_size = terms.sizes == (0..=u64::MAX);
         for (class, documents) in classes {
-            if best.floor.is_some_and(|floor| (class, mtimes.max_value()) < (floor.0, floor.1)) {
+            if best.floor.is_some_and(|floor| (class, times.max_value()) < (floor.0, floor.1)) {
                 continue;
             }
             documents.for_each(|document| {
@@ -109,7 +111,11 @@ impl SegmentSearch<'_> {
                     && (is_any_size || terms.sizes.contains(&sizes.get_val(document)))
                     && !self.segment.is_deleted(document)
                 {
-                    best.offer((class, mtime, DocAddress::new(self.number, document)));
+                    best.offer((
+                        class,
+                        times.get_val(document),
+                        DocAddress::new(self.number, document),
+                    ));
                 }
             });
         }

@@ -36,7 +36,8 @@ impl Service {
             answer::What::Locks(page) => page.locks,
             other => return Err(absent_or_fault(proof.subject(), Some(other))),
         };
-        let target = self.target_at(proof.subject(), context).await?;
+        let found = self.target_at(proof.subject(), context).await?;
+        let target = found.target(proof.subject().datasource());
         locks.retain(|held| {
             target.chain.last().is_some_and(|entry| held.entry == entry.0.as_slice())
         });
@@ -48,7 +49,7 @@ impl Service {
             let now = self.now_micros();
             let editors = crate::request::account::run_blocking(move || {
                 let question = Question { target: &target, needs: bits::CHANGE, draft: None };
-                rights::who_may(&view, now, &question).map_err(Failure::from)
+                rights::who_may(&view, now, &question, None).map_err(Failure::from)
             })
             .await?;
             locks.retain(|held| {

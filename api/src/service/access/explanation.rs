@@ -82,7 +82,8 @@ impl Inquiry {
         }
         let who = SignedIn::named(view, &user.login)?.with_facts(facts);
         let place = Place::find(view, &who, self.path.clone())?;
-        let target = caller.service().target_at(&place, caller.context()).await?;
+        let found = caller.service().target_at(&place, caller.context()).await?;
+        let target = found.target(place.datasource());
         let explanation = rights::explain(
             view,
             who.identity(),
@@ -100,8 +101,24 @@ impl Inquiry {
             steps.push((sentence.unwrap_or_else(|| HIDDEN.to_owned()), finding.decisive));
         }
         let mut rights = explanation.rights;
+        for (name, rule) in &explanation.entry_rules {
+            let lost = rights & rule.denied_on(&found);
+            rights &= !lost;
+            if lost != 0 {
+                let reason = if viewer.is_admin() {
+                    let left = if lost & bits::READ == 0 { bits::ALL & !rule.denied } else { 0 };
+                    format!("Under the rule {name}, one may {}.", in_words(left))
+                } else {
+                    BY_ENTRY.to_owned()
+                };
+                steps.push((reason, lost & self.needs != 0));
+            }
+            if lost & bits::READ != 0 {
+                rights = 0;
+            }
+        }
         if rights & bits::READ != 0 && self.draft.is_none() {
-            // Only the datasource's group knows the file's name, size and notes.
+            // Only the datasource's group knows where a recycled entry has come from.
             let lost = rights & !enforced_rights(caller, who, place).await?;
             rights &= !lost;
             steps.extend((lost != 0).then(|| (BY_ENTRY.to_owned(), lost & self.needs != 0)));

@@ -41,12 +41,13 @@ impl Inquiry {
     pub(crate) async fn holders(&self, caller: &Caller) -> Result<SeenHolders, Failure> {
         let (view, viewer) = (caller.view(), self.admit(caller, true).await?);
         let place = caller.place(self.path.clone())?;
-        let target = caller.service().target_at(&place, caller.context()).await?;
+        let found = caller.service().target_at(&place, caller.context()).await?;
+        let target = found.target(place.datasource());
         let (state, now, needs, draft) =
             (view.clone(), caller.facts().now_micros, self.needs, self.draft.clone());
         let holders = crate::request::account::run_blocking(move || {
             let question = rights::Question { target: &target, needs, draft: draft.as_ref() };
-            rights::who_may(&state, now, &question).map_err(Failure::from)
+            rights::who_may(&state, now, &question, Some(&found)).map_err(Failure::from)
         })
         .await?;
         let open = caller.workspaces()?;

@@ -5,20 +5,21 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
 use ring::digest::{SHA256, digest};
 use skep_metadata::keys::Room;
+use skep_metadata::level::Level;
 use skep_metadata::state::limits::MENTIONS_MAX;
 use skep_metadata::state::people::label_of;
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::people_command::What;
 use skep_metadata::wire::meta::v1::{
     DeleteMessage, MessageRecord, MessagesQuery, PastPeriods, PeopleAnswer, PostMessage, ReadRoom,
-    WorkspaceScope, people_query,
+    UserRecord, WorkspaceScope, people_query,
 };
 use skep_placement::ids::{DatasourceId, RecordId};
 use skep_ports::error_code::Failure;
 
+use super::mentions;
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, if_allowed};
 use crate::service::id_bytes;
@@ -210,8 +211,9 @@ impl OpenRoom {
                 digest(&SHA256, &[caller.user().0.as_slice(), client_id.as_bytes()].concat());
             hash.as_ref().iter().copied().take(size_of::<RecordId>()).collect()
         };
-        let mentioned = room.mentioned(caller, &text)?;
-        let post = PostMessage { room: Some(room.room.into()), id, text, client_id, mentioned };
+        let mut post =
+            PostMessage { room: Some(room.room.into()), id, text, client_id, ..Default::default() };
+        room.add_mentions(caller, &mut post)?;
         room.propose(caller, What::PostMessage(post)).await
     }
 
@@ -235,26 +237,47 @@ impl OpenRoom {
         caller.service().propose_people(proof, self.datasource, what, caller.context()).await
     }
 
-    /// Returns the users whom a text names as `@login`: members of the cell and, in a comment,
-    /// people in the author's address book. This keeps users from filling the inboxes of people
-    /// whom they do not know.
-    fn mentioned(&self, caller: &Caller, text: &str) -> Result<Vec<Bytes>, Failure> {
-        let (viewer, workspace) = (Viewer::calling(caller)?, self.place.workspace());
-        let mut users = Vec::new();
-        let words = text.split_whitespace().filter_map(|word| word.strip_prefix('@'));
-        for word in words.take(MENTIONS_MAX) {
-            let login = word.trim_end_matches(['.', ',', ':', ';', '!', '?', ')']).to_lowercase();
-            let Some(user) = viewer.view.user_by_login(&login)? else { continue };
-            let is_member = self.place.is_share()
-                && (user.id == workspace.owner
-                    || (rights::member_rights(&viewer.view, &user, workspace)? & bits::READ != 0
-                        && !viewer.is_apart_from(record_id(&user.id))?));
-            let is_comment = matches!(self.room, Room::Entry(_));
-            if is_member || (is_comment && viewer.user_by_login(&login)?.is_some()) {
-                users.push(user.id);
+    /// Adds the users whom a text names as `@login`: members of the cell and, in a comment, people
+    /// in the author's address book. This keeps users from filling the inboxes of people whom they
+    /// do not know.
+    fn add_mentions(&self, caller: &Caller, post: &mut PostMessage) -> Result<(), Failure> {
+        let viewer = Viewer::calling(caller)?;
+        // Older releases cannot store the bounds.
+        let stores_bounds = caller.service().metadata().level() >= Level::FIVE;
+        let mut free_from = 0;
+        for start in mentions::starts(&post.text).take(MENTIONS_MAX) {
+            if start < free_from {
+                continue;
+            }
+            for login in mentions::logins(&post.text, start) {
+                let Some(user) = viewer.view.user_by_login(&post.text[login.clone()])? else {
+                    continue;
+                };
+                let is_contact = viewer.user_by_login(&user.login)?.is_some();
+                let is_comment = matches!(self.room, Room::Entry(_));
+                let is_addressed = (is_comment && is_contact) || self.has_member(&viewer, &user)?;
+                if !is_addressed {
+                    continue;
+                }
+                // A mark must not confirm the login of somebody whom the author cannot see.
+                if stores_bounds && (is_contact || user.id == self.place.workspace().owner) {
+                    let bounds = [start, login.end].map(|at| u32::try_from(at).unwrap_or(0));
+                    post.mention_bounds.extend(bounds);
+                }
+                post.mentioned.push(user.id);
+                free_from = login.end;
+                break;
             }
         }
-        Ok(users)
+        Ok(())
+    }
+
+    fn has_member(&self, viewer: &Viewer, user: &UserRecord) -> Result<bool, Failure> {
+        let workspace = self.place.workspace();
+        Ok(self.place.is_share()
+            && (user.id == workspace.owner
+                || (rights::member_rights(&viewer.view, user, workspace)? & bits::READ != 0
+                    && !viewer.is_apart_from(record_id(&user.id))?)))
     }
 }
 

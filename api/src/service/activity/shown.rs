@@ -4,6 +4,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use serde::Serialize;
 use skep_metadata::state::people::label_of;
@@ -13,6 +14,7 @@ use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
 use super::PeopleAnswers;
+use super::former_names::{MoveEffect, NamedEntry};
 use super::mass_change::announce::preview_path;
 use crate::app::Caller;
 use crate::auth::rights::if_allowed;
@@ -57,7 +59,7 @@ pub(crate) struct ActivityParty {
     kind: &'static str,
     /// The login of a person, or a UUID.
     id: String,
-    /// The name for people.
+    /// The name for people. A file or folder has the one that it had then.
     name: String,
     /// The reader's path to it, if there is one.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -116,7 +118,7 @@ struct NoticeReader<'a> {
     open: Vec<bytes::Bytes>,
     finder: EntryFinder,
     outsiders: Outsiders,
-    entries: BTreeMap<(DatasourceId, EntryId), Option<ReadableEntry>>,
+    entries: BTreeMap<(DatasourceId, EntryId), Option<NamedEntry>>,
 }
 
 impl NoticeReader<'_> {
@@ -128,28 +130,34 @@ impl NoticeReader<'_> {
         let (mut kind, mut verb) = wording(notice.kind());
         let is_mass_change = notice.kind() == NoticeKind::MassChange;
         let object = if let Ok(id) = EntryId::try_from(notice.entry.as_ref()) {
-            let found = match self.entries.get(&(datasource, id)) {
-                Some(known) => known.clone(),
-                None => self.finder.find(datasource, id).await?,
-            };
-            self.entries.insert((datasource, id), found.clone());
+            if let Entry::Vacant(free) = self.entries.entry((datasource, id)) {
+                free.insert(match self.finder.find(datasource, id).await? {
+                    Some(found) => Some(NamedEntry::read(self.caller, found).await?),
+                    None => None,
+                });
+            }
+            let named = self.entries.get(&(datasource, id)).and_then(Option::as_ref);
             // The reader's rights on a permanently deleted entry can no longer be checked, and the
             // entry may have been hidden from them. So report the deletion only in a workspace in
             // which nothing can be hidden from this reader.
-            let found =
-                found.filter(|it| it.hides_nothing || notice.kind() != NoticeKind::DeletedIn);
-            let Some(found) = found.filter(|it| it.shows_activity(notice.stamp)) else {
+            let named =
+                named.filter(|it| it.found.hides_nothing || notice.kind() != NoticeKind::DeletedIn);
+            let Some(named) = named.filter(|it| it.found.shows_activity(notice.stamp)) else {
                 return Ok(None);
             };
+            let place = &named.found.place;
             match notice.kind() {
-                _ if !found.place.is_in_recycle_bin() => {}
-                NoticeKind::Created if found.place.below().len() == 1 => return Ok(None),
-                NoticeKind::Moved if notice.stamp == found.entry.changed_at => {
-                    (kind, verb) = ("Delete", "deleted");
+                NoticeKind::Created if place.is_in_recycle_bin() && place.below().len() == 1 => {
+                    return Ok(None);
                 }
+                NoticeKind::Moved => match named.effect_at(notice.stamp) {
+                    MoveEffect::Deleted => (kind, verb) = ("Delete", "deleted"),
+                    MoveEffect::Restored => verb = "restored",
+                    MoveEffect::Moved => {}
+                },
                 _ => {}
             }
-            party_of(&found)
+            party_of(&named.found, named.name_at(notice.stamp))
         } else if is_mass_change {
             if !self.caller.is_admin() && record_id(&notice.actor) != self.caller.user() {
                 return Ok(None);
@@ -221,12 +229,11 @@ impl NoticeReader<'_> {
     }
 }
 
-fn party_of(found: &ReadableEntry) -> ActivityParty {
-    let label = &found.place.workspace().label;
+fn party_of(found: &ReadableEntry, name: &str) -> ActivityParty {
     ActivityParty {
         kind: if found.entry.kind() == EntryKind::Folder { "Folder" } else { "Document" },
         id: found.id.to_string(),
-        name: found.place.name().unwrap_or(label).to_owned(),
+        name: name.to_owned(),
         href: found.place.path().to_string(),
     }
 }

@@ -1,25 +1,26 @@
 //! Completes the audit line of a refusal with the item that was refused, and the rule that did it.
 //!
-//! Invariant: the lookup ignores rights, so it runs after the request has been answered, and its
-//! result reaches only the audit log.
+//! Invariant: the lookups ignore rights, so their results reach only the audit log. The one that
+//! takes longer for an item that exists runs after the request has been answered.
 
 use std::sync::Arc;
 
 use skep_metadata::state::lineage;
 use skep_metadata::state::rights::gate::{Asking, FileRule, Person, Rules};
-use skep_metadata::state::rights::{Facts, entry_rules};
+use skep_metadata::state::rights::{Facts, bits, entry_rules};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     AuditRecord, LocateAnswer, LocateManyQuery, Query, StatQuery, answer, query,
 };
 use skep_placement::ids::RecordId;
-use skep_ports::error_code::{Failure, RefusedItem};
+use skep_ports::error_code::{AuditRule, ErrorCode, Failure, RefusedItem};
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
+use crate::auth::rights::{Action, Authorized};
 use crate::limits;
-use crate::service::id_bytes;
 use crate::service::paths::place::Place;
+use crate::service::{Service, id_bytes};
 
 /// The maximum number of entries by which a search finds one line.
 const ENTRIES_MAX: usize = 64;
@@ -38,6 +39,32 @@ pub(crate) fn refused_at(place: &Place, needs: u32, failure: Failure) -> Failure
     }
     let item = RefusedItem { group: place.group(), workspace: place.id(), path, needs };
     Failure { item: Some(Box::new(item)), ..failure }
+}
+
+/// Has a download audited that found nothing only because the file is hidden from the caller. The
+/// client gets the same answer as for a missing file.
+pub(crate) async fn audit_if_hidden<A: Action>(
+    service: &Service,
+    proof: &Authorized<A, Place>,
+    failure: Failure,
+) -> Failure {
+    let place = proof.subject();
+    let can_hide = proof.reach().is_some_and(|reach| {
+        let mut rows = reach.layers.iter().flat_map(|layer| &layer.at);
+        rows.any(|row| row.rights & bits::READ == 0)
+            || reach.entry_rules.iter().any(|rule| rule.denied & bits::READ != 0)
+    });
+    if failure.code != ErrorCode::NotFound || !can_hide || place.is_top_level() {
+        return failure;
+    }
+    let stat = StatQuery { path: Some(place.entry()), at: place.instant(), ..StatQuery::default() };
+    let found = service.query_as_cluster(place.datasource(), query::What::Stat(stat)).await;
+    match found.map(|found| found.what) {
+        Ok(Some(answer::What::Entry(_))) => {
+            refused_at(place, bits::READ, failure.audit(AuditRule::Always))
+        }
+        _ => failure,
+    }
 }
 
 /// Returns true if a rule concerns an entry, which was read with its notes.

@@ -16,6 +16,7 @@ use crate::auth::rights::{Authorized, ContentAction, PreviewContent};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::audit::reads::AuditedRead;
+use crate::service::audit::refused_item::audit_if_hidden;
 use crate::service::files::tree::{absent_or_fault, is_folder};
 use crate::service::paths::place::Place;
 use crate::service::{Service, required};
@@ -113,7 +114,10 @@ impl Service {
                 ErrorCode::IsAFolder,
                 format!("{}: this is a folder, not a file", proof.subject().path()),
             )),
-            other => Err(absent_or_fault(proof.subject(), other)),
+            other => {
+                let failure = absent_or_fault(proof.subject(), other);
+                Err(Box::pin(audit_if_hidden(self, proof, failure)).await)
+            }
         }
     }
 }

@@ -19,12 +19,14 @@ pub(crate) struct TreeWalk<A = ReadTree> {
     pinned: Option<(Bytes, u64)>,
     /// The most entries in a page, or 0 for as many as a query returns.
     limit: u32,
+    /// True if a file was left out that the caller may see, but not download.
+    has_withheld: bool,
 }
 
 /// Public: a walk holds the proof with which it was begun.
 impl<A: Action> TreeWalk<A> {
     pub(crate) fn new(proof: Authorized<A, Place>) -> Self {
-        Self { proof, after: Some(Vec::new()), pinned: None, limit: 0 }
+        Self { proof, after: Some(Vec::new()), pinned: None, limit: 0, has_withheld: false }
     }
 
     /// Begins after a path below the folder, which need not exist.
@@ -39,6 +41,11 @@ impl<A: Action> TreeWalk<A> {
 
     pub(crate) fn has_more(&self) -> bool {
         self.after.is_some()
+    }
+
+    /// Returns the walked place if a file was left out that the caller may not download.
+    pub(crate) fn withheld_in(&self) -> Option<&Place> {
+        self.has_withheld.then(|| self.proof.subject())
     }
 
     pub(crate) fn into_proof(self) -> Authorized<A, Place> {
@@ -72,6 +79,7 @@ impl<A: Action> TreeWalk<A> {
                     let first = page.entries.first().and_then(|first| first.entry.as_ref());
                     self.pinned = first.map(|member| (member.parent.clone(), answer.stamp));
                 }
+                self.has_withheld |= page.has_withheld;
                 let last = page.entries.last().filter(|_| page.more);
                 self.after = last.map(|last| last.names.clone());
                 Ok(page.entries)

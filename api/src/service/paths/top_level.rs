@@ -108,11 +108,12 @@ fn folder_of(place: &Place, roots: &[Entry]) -> Entry {
     let etag = VersionId(*hasher.hash().first_chunk().expect("a hash has 32 bytes"));
     let workspace = place.workspace();
     let changed_at = roots.iter().map(|root| root.changed_at).fold(workspace.changed_at, u64::max);
+    let is_withheld = roots.iter().any(|it| it.kind() == EntryKind::Folder && it.sums.is_none());
     Entry {
         entry: workspace.id.clone(),
         name: workspace.slug.clone(),
         kind: EntryKind::Folder.into(),
-        size: roots.iter().map(|root| root.size).sum(),
+        size: if is_withheld { 0 } else { roots.iter().map(|root| root.size).sum() },
         mtime: changed_at,
         changed_at,
         etag: etag.to_string(),

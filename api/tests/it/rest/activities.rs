@@ -90,6 +90,53 @@ async fn activities_show_only_what_their_reader_may_see_now() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_activity_keeps_the_action_and_the_name_of_its_time() {
+    let node = Node::start().await;
+    let (admin, bob) = (node.admin().await, node.person("bob").await);
+    let rename = async |from: &str, to: &str| {
+        let target = format!("/dav/{to}");
+        let moved = node
+            .dav("MOVE", &format!("/dav/{from}"), &[("destination", target.as_str())], "")
+            .await;
+        assert_eq!(moved.status, 201);
+    };
+    node.write("personal-files/dismissal", "x").await;
+    rename("personal-files/dismissal", "common-files/draft").await;
+    let id = node.stat(&admin.token, "common-files/draft").await["Uuid"].take();
+    let of_file = json!({"Context": "NODE_ID", "ContextData": id});
+    assert_eq!(node.dav("DELETE", "/dav/common-files/draft", &[], "").await.status, 204);
+    let recycled = json!({"Nodes": [{"Path": "common-files/recycle_bin/draft"}]});
+    node.call_as(&admin, "POST", "/a/tree/restore", recycled).await;
+    rename("common-files/draft", "common-files/final").await;
+    let seen = summaries(&node, &bob, of_file).await;
+    let lately = ["admin moved or renamed final", "admin restored draft", "admin deleted draft"];
+    assert_eq!(seen[..3], lately);
+    assert!(seen[3..].iter().all(|line| line.ends_with(" draft")), "{seen:?}");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deletion_does_not_tell_the_name_from_a_closed_place() {
+    let node = Node::start().await;
+    let (admin, bob) = (node.admin().await, node.person("bob").await);
+    node.mkdir("common-files/hr").await;
+    let hr = &node.stat(&admin.token, "common-files/hr").await["Uuid"];
+    let denial = json!({"RoleID": bob.id, "NodeID": hr, "Action": {"Name": "deny", "Value": "1"}});
+    node.call_as(&admin, "PUT", "/a/acl", denial).await;
+    node.write("common-files/hr/dismissal", "x").await;
+    let id = node.stat(&admin.token, "common-files/hr/dismissal").await["Uuid"].take();
+    assert_eq!(node.dav("DELETE", "/dav/common-files/hr/dismissal", &[], "").await.status, 204);
+    let target = [("destination", "/dav/common-files/letter")];
+    let moved = node.dav("MOVE", "/dav/common-files/recycle_bin/dismissal", &target, "").await;
+    assert_eq!(moved.status, 201);
+    let of_file = json!({"Context": "NODE_ID", "ContextData": id});
+    assert_eq!(summaries(&node, &bob, of_file.clone()).await, ["admin moved or renamed letter"]);
+    let all = ["admin restored letter", "admin deleted dismissal", "admin created dismissal"];
+    assert_eq!(summaries(&node, &admin, of_file).await, all);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_activity_of_a_colleague_leaves_out_private_files_and_the_inbox() {
     let node = Node::start().await;
     let bob = node.person("bob").await;

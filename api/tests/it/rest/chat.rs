@@ -148,6 +148,38 @@ async fn people_who_are_kept_apart_read_each_other_by_name_only_in_a_cell() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_mention_is_marked_where_it_notifies() {
+    let scene = ChatScene::start().await;
+    let ChatScene { node, ana, cell, guest, .. } = &scene;
+    let long = node.external(ana, "guest of honour").await;
+    node.person("stranger").await;
+    let add = json!({"Add": [crate::shares::member(&long.id, "r")]});
+    node.call_as(ana, "PATCH", &format!("/a/skep/share/cell/{cell}/members"), add).await;
+    let mentions = async |who: &Person| {
+        let inbox = node.call_as(who, "POST", "/a/activity/stream", json!({})).await;
+        column(&inbox["items"], "/type").into_iter().filter(|kind| kind == "Mention").count()
+    };
+    let mut chatter = scene.join(ana).await;
+    let mut expected = [0, 0];
+    for (pieces, notified) in [
+        (vec!["(", "@guest", ")"], [1, 0]),
+        (vec!["„", "@Guest", "“"], [1, 0]),
+        (vec!["hi,", "@guest", "’s turn."], [1, 0]),
+        (vec!["こんにちは", "@guest", "さん"], [1, 0]),
+        (vec!["", "@guest of honour", ", ", "@guest", " of ours"], [1, 1]),
+        (vec!["@stranger @nobody @guests @guest.b @ me@guest https://a.example/@guest @"], [0, 0]),
+    ] {
+        let message = chatter.post(&pieces.concat()).await;
+        assert_eq!(message["Pieces"], json!((pieces.len() > 1).then_some(&pieces)));
+        expected = [expected[0] + notified[0], expected[1] + notified[1]];
+        assert_eq!([mentions(guest).await, mentions(&long).await], expected, "{pieces:?}");
+    }
+    let unseen = scene.join(&long).await.post("@guest").await;
+    assert_eq!(unseen["Pieces"], Value::Null, "a mark would confirm a hidden member's login");
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broken_connection_neither_loses_nor_repeats_a_message() {
     let scene = ChatScene::start().await;
     let (mut ana, mut guest) = (scene.join(&scene.ana).await, scene.join(&scene.guest).await);

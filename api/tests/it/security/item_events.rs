@@ -31,6 +31,81 @@ async fn a_refusal_names_its_item_and_its_rule() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_download_that_a_rule_hides_or_thins_out_is_audited() {
+    let office = Office::start().await;
+    office.expect(&office.admin, &[("MKCOL ~/d", 201), ("PUT ~/d/a.pdf", 201)]).await;
+    let is_pdf = when("NodeMetaExtension", "StringMatch", json!({"matches": "pdf"}));
+    office.store(&deny("user:bob", "acl", "read", is_pdf.clone())).await;
+    let rest = "GET /a/skep/files/common-files/d/a.pdf";
+    let steps = [("GET ~/d/a.pdf", 404), ("GET ~/d/missing.pdf", 404), (rest, 404)];
+    office.expect(&office.bob, &steps).await;
+    let lines = office.logs("+UserName:bob -Outcome:done").await;
+    assert_eq!(column(&lines, "/Rule"), ["test/rule"; 2]);
+    assert_eq!(column(&lines, "/NodeUuid"), vec![office.uuid("d/a.pdf").await; 2]);
+    office.store(&deny("user:bob", "acl", "download", is_pdf)).await;
+    office.expect(&office.bob, &[("GET /a/skep/archive?path=common-files/d", 200)]).await;
+    let lines = office.logs("+UserName:bob +Outcome:forbidden").await;
+    assert_eq!(column(&lines, "/NodeUuid"), [office.uuid("d").await]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn questions_about_rights_heed_and_name_a_rule_on_files() {
+    let office = Office::start().await;
+    office.expect(&office.admin, &[("PUT ~/a.pdf", 201), ("PUT ~/a.txt", 201)]).await;
+    let is_pdf = when("NodeMetaExtension", "StringMatch", json!({"matches": "pdf"}));
+    let rule = deny("user:bob", "acl", "download", is_pdf);
+    for draft in [Some(&rule), None] {
+        for (name, is_allowed) in [("a.pdf", false), ("a.txt", true)] {
+            let path = format!("common-files/{name}");
+            let asked =
+                json!({"Path": path, "Action": "download", "UserLogin": "bob", "Draft": draft});
+            let answer = office.call("POST /a/skep/rights", &asked).await;
+            assert_eq!(answer["Allowed"], is_allowed, "{answer}");
+            assert_eq!(answer["Summary"].to_string().contains("test/rule"), !is_allowed);
+            let people = office.call("POST /a/skep/rights/who", &asked).await["People"].take();
+            assert_eq!(column(&people, "/Login").contains(&"bob".to_owned()), is_allowed);
+        }
+        if draft.is_some() {
+            office.store(&rule).await;
+        }
+    }
+    let own = json!({"Path": "common-files/a.pdf", "Action": "download"});
+    let answer = office.node.call_as(&office.bob, "POST", "/a/skep/rights", own).await;
+    assert!(answer["Allowed"] == false && !answer.to_string().contains("test/rule"), "{answer}");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_item_shares_the_fate_of_the_folders_that_were_above_it() {
+    let office = Office::start().await;
+    let steps = [
+        ("MKCOL ~/first", 201),
+        ("MKCOL ~/first/in", 201),
+        ("MOVE ~/first ~/d", 201),
+        ("PUT ~/d/in/stays", 201),
+        ("PUT ~/d/in/leaves", 201),
+    ];
+    office.expect(&office.admin, &steps).await;
+    let items = [office.uuid("d/in/stays").await, office.uuid("d/in/leaves").await];
+    let steps = [
+        ("MOVE ~/d ~/e", 201),
+        ("MOVE ~/e/in/leaves ~/leaves", 201),
+        ("DELETE ~/e", 204),
+        ("DELETE ~/recycle_bin/e", 204),
+    ];
+    office.expect(&office.bob, &steps).await;
+    let expected: [&[&str]; 2] =
+        [&["delete", "recycle", "move", "write-file"], &["move", "move", "write-file"]];
+    for (item, actions) in items.iter().zip(expected) {
+        assert_eq!(column(&office.logs(&format!("+Item:{item}")).await, "/Action"), actions);
+    }
+    let by_id = office.logs(&format!("+Action:recycle +Msg:{}", office.bob.id)).await;
+    assert_eq!(column(&by_id, "/UserName"), ["bob"]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_setting_of_a_link_has_a_detail() {
     let office = Office::start().await;
     office.expect(&office.admin, &[("PUT ~/a", 201)]).await;

@@ -40,7 +40,7 @@ pub(super) fn search(
         ..AuditProgress::default()
     };
     let (mut lines, mut more) = (Vec::new(), false);
-    let mut ancestry = Ancestry::of(state, search);
+    let mut ancestry = Ancestry::of(state, search)?;
     for row in rows {
         let (key, mut record) = row?;
         let stamp = record.stamp;
@@ -58,7 +58,7 @@ pub(super) fn search(
         if search.hides_unknown_logins {
             hide_unknown_login(state, &mut record)?;
         }
-        if !period.contains(&stamp) || !passes(search, &record, &ancestry.sought_above(&record)?) {
+        if !period.contains(&stamp) || !passes(search, &record, &ancestry.concerned(&record)?) {
             continue;
         }
         let bucket = search.bucket_starts.partition_point(|start| *start <= stamp);
@@ -138,7 +138,9 @@ fn matches(term: &AuditTerm, record: &AuditRecord, within: &[&str]) -> bool {
                 [&record.subject, &record.action, &record.from, &record.rule, &record.detail];
             let changes = record.changes.iter();
             let changed = changes.flat_map(|it| [&it.object, &it.field, &it.before, &it.after]);
-            has_login() || texts.into_iter().chain(changed).any(|text| fits(text))
+            let id = term.value.trim_matches('*').parse::<RecordId>();
+            let is_actor = id.is_ok_and(|id| actor.is_some_and(|actor| actor.user == id.0[..]));
+            is_actor || has_login() || texts.into_iter().chain(changed).any(|text| fits(text))
         }
         AuditField::Login => has_login(),
         AuditField::User => actor.is_some_and(|actor| fits_id(&actor.user)),

@@ -333,6 +333,7 @@ pub(super) fn show(
         etag,
         created_at: 0,
         author: bytes::Bytes::new(),
+        stored_at: 0,
         rights: None,
         visible_since: 0,
         expiry: None,

@@ -2,20 +2,22 @@
 //! them before it shows them to the caller.
 
 use bytes::Bytes;
-use skep_placement::ids::{RecordId, Stamp};
+use skep_placement::ids::{EntryId, RecordId, Stamp};
 
 use crate::keys::{
-    ChangeKey, DeletedMessageKey, InboxKey, MailDueKey, MessageKey, ParticipantKey, ReadMarkKey,
-    Room, RoomKey, SignalKey, StateKey, WatchByUserKey, WatchKey,
+    ByIdKey, ChangeKey, DeletedMessageKey, InboxKey, MailDueKey, MessageKey, ParticipantKey,
+    ReadMarkKey, Room, RoomKey, SignalKey, StateKey, WatchByUserKey, WatchKey,
 };
+use crate::state::access::reach::BIN;
 use crate::state::files::{notice, path};
+use crate::state::past::stays::Itinerary;
 use crate::state::people::{optional_id, record_bytes};
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::people_query::What;
 use crate::wire::meta::v1::{
-    FileRead, FoundRoom, InboxQuery, MessagesQuery, NoticeRecord, PeopleAnswer, PeopleQuery,
-    RecentQuery,
+    FileRead, FoundRoom, InboxQuery, MessagesQuery, NamePeriod, NoticeRecord, PeopleAnswer,
+    PeopleQuery, RecentQuery, Stay,
 };
 
 /// Answers a query. A malformed one finds nothing.
@@ -30,6 +32,7 @@ pub(super) fn answer(
         Some(What::Inbox(query)) => return inbox(state, query),
         Some(What::LossesAfter(last)) => return super::losses::after(state, *last),
         Some(What::Recent(query)) => answer.notices = recent(state, query)?,
+        Some(What::NamesOf(entry)) => answer.names = names(state, entry)?,
         Some(What::WatchesOf(user)) => {
             let user = optional_id(user).unwrap_or_default();
             for row in read::rows::<WatchByUserKey>(state, &[&user], Direction::Forward) {
@@ -157,6 +160,22 @@ fn recent(state: &dyn ReadState, query: &RecentQuery) -> Result<Vec<NoticeRecord
         }
     }
     Ok(notices)
+}
+
+fn names(state: &dyn ReadState, entry: &[u8]) -> Result<Vec<NamePeriod>, StateError> {
+    let Ok(entry) = EntryId::try_from(entry) else { return Ok(Vec::new()) };
+    let Itinerary { stays, present } = Itinerary::of(state, entry)?;
+    let mut periods = Vec::new();
+    for mut stay in stays.into_iter().chain([Stay { left_at: u64::MAX, ..present }]) {
+        let mut is_recycled = false;
+        for (folder, _) in stay.folders.iter().skip(1).zip(&stay.names).filter(|it| it.1 == BIN) {
+            let entry = read::stored_id(folder, "an entry id")?;
+            is_recycled |= read::get(state, &ByIdKey { entry })?.is_none_or(|it| it.can_be_bin());
+        }
+        let name = stay.names.pop().filter(|_| stay.passed.is_empty()).unwrap_or_default();
+        periods.push(NamePeriod { until: stay.left_at, name, is_recycled });
+    }
+    Ok(periods)
 }
 
 fn keys_after<K: StateKey + 'static>(

@@ -77,7 +77,10 @@ fn post(transaction: &mut Transaction<'_>, command: &PostMessage) -> Result<Done
     }
     text(&command.text, "message", limits::MESSAGE_BYTES_MAX)?;
     text(&command.client_id, "client id", limits::NAME_BYTES_MAX)?;
-    if command.text.trim().is_empty() || command.mentioned.len() > limits::MENTIONS_MAX {
+    if command.text.trim().is_empty()
+        || command.mentioned.len() > limits::MENTIONS_MAX
+        || command.mention_bounds.len() > 2 * limits::MENTIONS_MAX
+    {
         return Err(invalid("the message is empty, or mentions too many people"));
     }
     count_post(transaction)?;
@@ -93,6 +96,7 @@ fn post(transaction: &mut Transaction<'_>, command: &PostMessage) -> Result<Done
         author: Some(transaction.actor().clone()),
         text: command.text.clone(),
         client_id: command.client_id.clone(),
+        mention_bounds: command.mention_bounds.clone(),
     };
     transaction.put(&MessageKey { room, stamp: Stamp(stamp) }, &message);
     transaction.put(&by_id, &stamp);

@@ -64,6 +64,7 @@ pub(crate) fn show_record(
         etag,
         created_at: by_id.created_at,
         author: bytes::Bytes::new(),
+        stored_at: 0,
         rights: None,
         visible_since: 0,
         expiry: None,
@@ -96,8 +97,9 @@ pub(crate) fn add_author(state: &dyn ReadState, shown: &mut Entry) -> Result<(),
     if shown.kind() == EntryKind::File {
         let entry = read::stored_id(&shown.entry, "an entry id")?;
         let key = VersionKey { entry, number: Descending(shown.version_number) };
-        let author = read::get(state, &key)?.and_then(|version| version.author);
-        shown.author = author.unwrap_or_default().user;
+        let version = read::get(state, &key)?.unwrap_or_default();
+        shown.author = version.author.unwrap_or_default().user;
+        shown.stored_at = version.created_at;
     }
     Ok(())
 }

@@ -69,6 +69,11 @@ impl Itinerary {
         Ok(Self { stays, present })
     }
 
+    /// Returns the place at a stamp. A move counts at the place that it has left.
+    pub(crate) fn at(&self, stamp: u64) -> &Stay {
+        self.stays.iter().find(|stay| stamp <= stay.left_at).unwrap_or(&self.present)
+    }
+
     /// Returns the stays to store for an entry that leaves its place at `stamp`. The folders of
     /// jobs are no places, and neither is one that a command only passes through.
     pub(crate) fn leaving_at(self, stamp: u64) -> Vec<Stay> {

@@ -7,11 +7,11 @@
 
 use super::pattern::Pattern;
 use crate::keys::{EntryMetaKey, TrailingName};
-use crate::state::{limits, name, read};
+use crate::state::{limits, lineage, name, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
-    CurrentRecord, Entry, EntryKind, EntryMetaRecord, EntryProperty, EntryTest, RestoredName,
-    Restrictions,
+    CurrentRecord, Entry, EntryKind, EntryMetaRecord, EntryProperty, EntryRule, EntryTest,
+    LocateAnswer, RestoredName, Restrictions,
 };
 
 /// The values that a condition on the entry's kind is matched against.
@@ -49,6 +49,18 @@ pub fn passes_all(tests: &[EntryTest], entry: &Entry, names: &[String]) -> bool 
             }
             .passes(&EntryTest { composes: true, ..test.clone() })
         })
+}
+
+impl EntryRule {
+    /// Returns the rights that the rule takes from an entry, which was read with its notes.
+    #[must_use]
+    pub fn denied_on(&self, found: &LocateAnswer) -> u32 {
+        let Some(entry) = &found.entry else { return 0 };
+        let mut chain = found.ancestors.iter().chain([&entry.entry]);
+        let is_within =
+            self.within.is_empty() || chain.any(|id| lineage::are_related(id, &self.within));
+        if is_within && passes_all(&self.tests, entry, &found.names) { self.denied } else { 0 }
+    }
 }
 
 /// Returns true if a stored file passes all tests.

@@ -10,7 +10,7 @@ use super::{Denial, Facts, Identity, Principal, Target, rights_at};
 use crate::state::access::reach::judge;
 use crate::store::StateError;
 use crate::system_view::SystemView;
-use crate::wire::meta::v1::{PolicyGroupRecord, WorkspaceRecord};
+use crate::wire::meta::v1::{EntryRule, PolicyGroupRecord, WorkspaceRecord};
 
 /// A question about the rights on an entry.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +30,7 @@ impl Question<'_> {
 }
 
 /// A caller's rights on an entry, with their causes.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Explanation {
     /// The rights on the entry.
     pub rights: u32,
@@ -38,6 +38,8 @@ pub struct Explanation {
     pub denial: Option<Denial>,
     /// The grants, denials and rules that concern the entry, in the order of their evaluation.
     pub findings: Vec<Finding>,
+    /// The rules on the properties of files, by name. `rights` does not account for them.
+    pub entry_rules: Vec<(String, EntryRule)>,
 }
 
 /// One grant, denial or rule that a decision considered.
@@ -178,7 +180,8 @@ fn explained(layers: Layers, question: &Question<'_>) -> Explanation {
         findings.retain(|finding| !all.contains(finding));
         all.extend(findings);
     }
-    Explanation { rights, denial: None, findings: all }
+    let entry_rules = layers.entry_rule_names.into_iter().zip(layers.reach.entry_rules).collect();
+    Explanation { rights, denial: None, findings: all, entry_rules }
 }
 
 fn withheld(layer: LayerKind, cause: Cause) -> Finding {

@@ -182,11 +182,14 @@ impl Evaluation<'_> {
         &self,
         workspace: &WorkspaceRecord,
         target: &Target,
+        found: Option<&LocateAnswer>,
     ) -> Result<(u32, Vec<String>), StateError> {
         let (mut rights, mut conditions) = (0, Vec::new());
         for root in self.roots_above(workspace, target)? {
             if let Ok(layers) = self.layers(workspace, root)? {
-                rights |= rights_at(&layers.reach, &target.chain);
+                let rules = layers.reach.entry_rules.iter();
+                let denied = rules.fold(0, |all, it| all | found.map_or(0, |of| it.denied_on(of)));
+                rights |= rights_at(&layers.reach, &target.chain) & !denied;
                 conditions.extend(layers.conditions);
             }
         }
@@ -214,7 +217,7 @@ pub fn rights_on(
     target: &Target,
 ) -> Result<u32, StateError> {
     let Ok(principal) = Principal::of(view, who)? else { return Ok(0) };
-    Ok(Evaluation::new(view, &principal, &who.scopes, facts)?.rights_on(workspace, target)?.0)
+    Ok(Evaluation::new(view, &principal, &who.scopes, facts)?.rights_on(workspace, target, None)?.0)
 }
 
 /// Returns the rights that a caller may have somewhere in a workspace.

@@ -17,7 +17,7 @@ use crate::state::files::tree::bytes_of;
 use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
-    EntryPath, EntryRights, Layer, Reach, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
+    EntryPath, EntryRights, EntryRule, Layer, Reach, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
 };
 
 /// The inputs of a decision about files.
@@ -42,9 +42,16 @@ pub(super) struct Layers {
     pub(super) findings: Vec<(LayerKind, Vec<Finding>)>,
     /// The conditions of the policy groups on the grants, in words.
     pub(super) conditions: Vec<String>,
+    /// The name of each of the reach's rules on files.
+    pub(super) entry_rule_names: Vec<String>,
 }
 
 impl Layers {
+    pub(super) fn add_entry_rule(&mut self, name: String, rule: EntryRule) {
+        self.entry_rule_names.push(name);
+        self.reach.entry_rules.push(rule);
+    }
+
     pub(super) fn push(&mut self, draft: LayerDraft) {
         let row = |(entry, rights)| EntryRights {
             datasource: 0,
@@ -208,7 +215,7 @@ impl<'a> Evaluation<'a> {
         }
         for rule in self.rules.file_rules(&Asking { person: &self.person()?, facts: self.facts }) {
             if let Some(entry_rule) = rule.entry_rule() {
-                layers.reach.entry_rules.push(entry_rule);
+                layers.add_entry_rule(rule.name, entry_rule);
                 continue;
             }
             let mut draft = LayerDraft { rights: bits::ALL, ..self.draft(LayerKind::FileRule) };

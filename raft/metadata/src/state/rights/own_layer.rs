@@ -239,7 +239,9 @@ impl Evaluation<'_> {
         }
         let asking = Asking { person: &self.person()?, facts: self.facts };
         let limit = self.rules.on_grant(&grant.policy_group, &asking);
-        layers.reach.entry_rules.extend(limit.entry_rules);
+        for (name, rule) in limit.entry_rules {
+            layers.add_entry_rule(name, rule);
+        }
         layers.conditions.extend(limit.conditions);
         Ok(limit.rights)
     }

@@ -14,7 +14,7 @@ use super::{Principal, Question, ROOT_GROUP, bits, public_bucket};
 use crate::state::{limits, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;
-use crate::wire::meta::v1::{WorkspaceRecord, WorkspaceScope};
+use crate::wire::meta::v1::{LocateAnswer, WorkspaceRecord, WorkspaceScope};
 
 /// The holders of a right.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub enum Holder {
 }
 
 /// Lists the holders of a right. Conditions on requests are assumed to have the result that gives
-/// more access.
+/// more access. Rules on the properties of files count if `found` is the target with its notes.
 ///
 /// # Errors
 /// [`StateError`] if the state cannot be read.
@@ -58,6 +58,7 @@ pub fn who_may(
     view: &SystemView,
     now_micros: u64,
     question: &Question<'_>,
+    found: Option<&LocateAnswer>,
 ) -> Result<Holders, StateError> {
     let whole = view.whole_of(question.target.datasource)?;
     let mut ways = BTreeSet::from_iter(view.workspaces_at(whole, EntryId::ROOT)?);
@@ -84,7 +85,7 @@ pub fn who_may(
             let (rules, scopes, facts) = (Arc::clone(&rules), &[], None);
             let evaluation =
                 Evaluation { view, principal, scopes, facts, now_micros, rules, explains: false };
-            let (rights, conditions) = evaluation.rights_on(workspace, question.target)?;
+            let (rights, conditions) = evaluation.rights_on(workspace, question.target, found)?;
             if rights & question.needs == question.needs {
                 add_way(&mut lines, holder, *id, conditions);
             }

@@ -61,8 +61,8 @@ impl FileRule {
 pub struct GrantLimit {
     /// The rights bits that the policy group allows.
     pub rights: u32,
-    /// Further restrictions for certain files.
-    pub entry_rules: Vec<EntryRule>,
+    /// Further restrictions for certain files, each with its name.
+    pub entry_rules: Vec<(String, EntryRule)>,
     /// The group's conditions in words.
     pub conditions: Vec<String>,
 }
@@ -171,7 +171,7 @@ impl Rules {
             if rule.allows {
                 limit.rights |= bits_of(rule);
             } else if let Some(entry_rule) = FileRule::of(rule, None).entry_rule() {
-                limit.entry_rules.push(entry_rule);
+                limit.entry_rules.push((rule.name.clone(), entry_rule));
             } else {
                 denied |= bits_of(rule);
             }

@@ -191,7 +191,7 @@ fn a_share_of_personal_files_ends_outside_the_owners_folder() {
     }
     world.workspace(OFFICE, |office| office.roots[0].folder_per_user = true);
     let question = Question { target: &world.target(world.entry(&anas)), needs: READ, draft: None };
-    let lines = rights::who_may(&world.system.view(), 1, &question).unwrap().lines;
+    let lines = rights::who_may(&world.system.view(), 1, &question, None).unwrap().lines;
     assert_eq!(
         Vec::from_iter(lines.iter().map(|line| line.holder)),
         [Holder::User(record_id(ANA))]
@@ -245,7 +245,8 @@ fn a_grant_whose_policy_allows_nothing_still_overrides_earlier_grants() {
         assert_eq!(rights(&world, BOB, OFFICE, "w"), expected);
     }
     let question = Question { target: &world.target(world.entry("w")), needs: READ, draft: None };
-    let lines = rights::who_may(&world.system.view(), world.system.clock, &question).unwrap().lines;
+    let lines =
+        rights::who_may(&world.system.view(), world.system.clock, &question, None).unwrap().lines;
     assert_eq!(Vec::from_iter(lines.iter().map(|line| line.conditions.len())), [0, 1]);
 }
 

@@ -482,7 +482,7 @@ impl WorldPair {
             .map(|(asker, way, ..)| (record_id(asker.number), record_id(way.workspace)))
             .collect();
         let (facts, mut found) = (self.world.facts(), BTreeSet::new());
-        for line in rights::who_may(&self.view, facts.now_micros, &question).unwrap().lines {
+        for line in rights::who_may(&self.view, facts.now_micros, &question, None).unwrap().lines {
             let (Holder::User(holder) | Holder::Link(holder) | Holder::Role(holder)) = line.holder;
             // The reference does not know the first administrator.
             if !self.view.user(holder).unwrap().is_some_and(|user| user.admin) {
