@@ -62,7 +62,7 @@ refuses '--offline' "$entrypoint"
 rm state/master.key
 export SKEP_NODE_MASTER_KEY_FILE="$PWD/key/master.key" SKEP_RESTORE_FROM=target SKEP_SHEET_FILE=sheet
 refuses '--offline' "$entrypoint"
-"$entrypoint" backup saved --offline
+"$entrypoint" backup ./saved --offline
 "$entrypoint" restore-cluster saved --prepare
 refuses 'it is a device' "$entrypoint" restore-cluster --from target --yes
 "$entrypoint" restore-cluster saved --yes

@@ -10,7 +10,9 @@ mod consent;
 mod convert;
 mod errors;
 mod files;
+mod help;
 mod man;
+mod moment;
 mod output;
 mod outside;
 mod people;
@@ -25,7 +27,7 @@ use std::process::ExitCode;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use rustix::process::{Resource, Rlimit, setrlimit};
 use skep_cluster::config::{Config, Overrides};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use errors::CliError;
 
@@ -43,7 +45,12 @@ Add a node:
 Try it on one machine:
   skep dev --nodes 3 --dir /tmp/skep --port 7000
 
+Without --config or SKEP_CONFIG, every command uses /etc/skep/skep.toml.
+
 Exit codes: 0 success; 1 failure; 2 invalid usage or configuration; 3 no node could be reached.";
+
+/// The configuration of the package and the container image.
+const DEFAULT_CONFIG: &str = "/etc/skep/skep.toml";
 
 /// A clustered file store: any node can serve any request, and any node can fail.
 #[derive(Debug, Parser)]
@@ -112,9 +119,9 @@ enum Command {
 /// The arguments that select a node's configuration.
 #[derive(Clone, Debug, Args)]
 struct ConfigSource {
-    /// The node's configuration file; `skep config example` prints a template.
+    /// The node's configuration file [default: /etc/skep/skep.toml].
     #[arg(long, value_name = "FILE", env = "SKEP_CONFIG", hide_env_values = true)]
-    config: PathBuf,
+    config: Option<PathBuf>,
     /// Overrides a configuration key from the file or the environment; can be repeated.
     #[arg(long = "set", value_name = "SECTION.KEY=VALUE", value_parser = key_value)]
     set: Vec<(String, String)>,
@@ -128,7 +135,14 @@ fn key_value(text: &str) -> Result<(String, String), String> {
 
 impl ConfigSource {
     fn load(&self) -> Result<Config, CliError> {
-        Ok(Config::load(&self.config, &Overrides::from_process(self.set.clone()))?)
+        let file = self.config.as_deref().unwrap_or(Path::new(DEFAULT_CONFIG));
+        if self.config.is_none() && file.try_exists().is_ok_and(|exists| !exists) {
+            return Err(CliError::usage(format!(
+                "there is no {DEFAULT_CONFIG}; name a node's configuration with --config FILE or \
+                 in SKEP_CONFIG, or write one with `skep config example`"
+            )));
+        }
+        Ok(Config::load(file, &Overrides::from_process(self.set.clone()))?)
     }
 }
 
@@ -144,6 +158,8 @@ pub fn run() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => {
+            // Only a command that prints its help pays for the layout.
+            let error = help::laid_out(command()).try_get_matches().err().unwrap_or(error);
             let code = if error.use_stderr() { errors::USAGE } else { 0 };
             output::clap(&error);
             return ExitCode::from(code);

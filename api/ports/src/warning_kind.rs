@@ -196,7 +196,9 @@ kinds! {
     ChunksUnreadable chunks_unreadable(count) Fault "unreadable chunks, which have too few shards: \
         {count}; `skep unreadable` lists their files" after [FilesUnreadable];
     FilesUnreadable files_unreadable() Critical
-        "some files are unreadable; `skep unreadable` lists them";
+        "some files are unreadable; `skep unreadable` lists them"
+        next "bring failed nodes and disks back, or run `skep backup fill TARGET`, before you \
+        delete anything";
     TooManyFailures too_many_failures(node) Critical
         "as node {node} sees it, more nodes or devices have failed than the cluster survives"
         next "bring the failed nodes and disks back, and remove none";

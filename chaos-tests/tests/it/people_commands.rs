@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
-use skep_chaos_tests::client::Client;
+use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -19,6 +19,10 @@ async fn people_and_shares_are_managed_from_the_command_line() {
     a_lock_out_is_undone(&operator).await;
     the_audit_names_the_operator(&operator, &bob).await;
     the_archive_is_chosen_and_stopped(&operator);
+    listings_serve_scripts(&operator);
+    a_dry_run_revokes_nothing(&operator);
+    a_group_gets_a_workspace(&operator, &ana).await;
+    guesses_are_refused(&operator);
     operator.confirm("team delete Design", "team list", "grants");
     operator.confirm("user delete carla", "user list", "tokens");
     operator.confirm("workspace delete common-files", "workspace list", "public link");
@@ -90,6 +94,60 @@ impl Operator {
 
 fn text(value: &Value) -> &str {
     value.as_str().expect("the field is a string")
+}
+
+fn listings_serve_scripts(operator: &Operator) {
+    for (line, field) in [
+        ("node list", "zone"),
+        ("device list", "weight"),
+        ("workspace list", "quota_bytes"),
+        ("datasource list", "history_seconds"),
+        ("datasource policies", "uuid"),
+    ] {
+        assert!(!operator.json(line)[0][field].is_null(), "skep {line} lacks {field}");
+    }
+    operator.shows("node list", &["up", "active"]);
+    operator.shows("status --brief", &["redundancy: none"]);
+    operator.shows("audit search --since 1h", &["done"]);
+    operator.shows("undo --by ana --since yesterday --dry-run", &["would be undone"]);
+}
+
+fn a_dry_run_revokes_nothing(operator: &Operator) {
+    let made = operator.json("token create --user ana --label nightly");
+    let delete = format!("token delete {}", text(&made["id"]));
+    operator.shows(&format!("{delete} --dry-run"), &["nightly"]);
+    operator.shows("user sign-out ana --dry-run", &["personal tokens"]);
+    assert_eq!(operator.json("token list --user ana")[0]["id"], made["id"]);
+    operator.run(&delete);
+    assert!(operator.try_run(&format!("{delete} --dry-run")).is_err(), "the token is gone");
+}
+
+async fn a_group_gets_a_workspace(operator: &Operator, ana: &Client) {
+    operator.run("workspace create sales");
+    operator.run("user move ana /staff");
+    for (permission, reads, writes) in
+        [("rw", true, true), ("r", true, false), ("none", false, false)]
+    {
+        operator.run(&format!("workspace grant sales --group /staff --permission {permission}"));
+        let write = ana.put("/sales/a.txt", Bytes::from("a")).await;
+        let read = ana.get("/sales/a.txt").await;
+        assert_eq!(
+            (matches!(read, Ok(Some(_))), matches!(write, Outcome::Acknowledged)),
+            (reads, writes),
+            "{permission}"
+        );
+    }
+}
+
+fn guesses_are_refused(operator: &Operator) {
+    for (line, advice) in [
+        ("backup create", "./create"),
+        ("backup ls", "skep backup run"),
+        ("restore common-files --at 2026-11-20", "with its zone"),
+    ] {
+        let refusal = operator.try_run(line).expect_err("it is refused");
+        assert!(refusal.contains(advice), "skep {line}: {refusal}");
+    }
 }
 
 fn groups_roles_and_teams(operator: &Operator) {

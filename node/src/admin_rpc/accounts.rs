@@ -118,9 +118,107 @@ impl AdminParts {
         call: AdminCall,
         request: ListTokensRequest,
     ) -> Result<ListTokensReply, Status> {
+        let tokens = if request.id.is_empty() {
+            let user = user_id(&call, &request.login)?;
+            self.app.service().tokens_for(call.proof()?, &call.view, user).map_err(status)?
+        } else {
+            let found = call.view.token(token_id(&call, &request.id)?);
+            Vec::from_iter(found.map_err(|error| status(error.into()))?)
+        };
+        let tokens = tokens.into_iter().map(|token| AccessToken {
+            id: shown(&token.id),
+            label: token.label,
+            created_at: token.created_at,
+            expires_at: token.expires_at,
+            scopes: token.scopes,
+            access_key: token.s3_access_key,
+            bucket: token.s3_bucket,
+        });
+        Ok(ListTokensReply { tokens: tokens.collect() })
+    }
+
+    pub(super) async fn create_token(
+        &self,
+        call: AdminCall,
+        request: CreateTokenRequest,
+    ) -> Result<CreateTokenReply, Status> {
         let user = user_id(&call, &request.login)?;
-        let tokens =
-            self.app.service().tokens_for(call.proof()?, &call.view, user).map_err(status)?;
+        let (service, wanted) = (self.app.service(), token_request(request));
+        let made = service.create_token_for(call.proof()?, &call.view, user, wanted, &call.context);
+        Ok(token_reply(&made.await.map_err(status)?))
+    }
+
+    pub(super) async fn create_key_pair(
+        &self,
+        call: AdminCall,
+        mut request: CreateTokenRequest,
+    ) -> Result<CreateTokenReply, Status> {
+        if let Some(sent) = request.setup.take() {
+            let mut setup = KeySetup {
+                login: sent.login,
+                chosen: sent.access_key.map(|key| (key, Secret::new(sent.secret))),
+                bucket: sent.bucket,
+                ..KeySetup::default()
+            };
+            if let Some(limits) = sent.limits {
+                setup.login = limits.login;
+                setup.prefix = limits.prefix;
+                setup.is_read_only = limits.is_read_only;
+            }
+            setup.token = token_request(request);
+            let made = Box::pin(set_up_key(&self.app, call.proof()?, setup, &call.context));
+            let (access_key, token) = made.await.map_err(status)?;
+            return Ok(CreateTokenReply { access_key, ..token_reply(&token) });
+        }
+        let user = user_id(&call, &request.login)?;
+        let (service, wanted) = (self.app.service(), token_request(request));
+        let owner = KeyPairOwner::User(call.proof()?, user);
+        let made = service.create_key_pair(owner, &call.view, wanted, &call.context);
+        let (access_key, token) = made.await.map_err(status)?;
+        Ok(CreateTokenReply { access_key, ..token_reply(&token) })
+    }
+
+    pub(super) async fn delete_token(
+        &self,
+        call: AdminCall,
+        request: DeleteTokenRequest,
+    ) -> Result<DeleteTokenReply, Status> {
+        let token = token_id(&call, &request.id)?;
+        let deleted = self
+            .app
+            .service()
+            .delete_user(call.proof()?, &call.view, &request.login, None, &call.context)
+            .await;
+        deleted.map(|()| DeleteUserReply {}).map_err(status)
+    }
+
+    pub(super) async fn set_password(
+        &self,
+        call: AdminCall,
+        request: SetPasswordRequest,
+    ) -> Result<SetPasswordReply, Status> {
+        let app = &self.app;
+        let wanted =
+            PasswordReset { login: &request.login, password: Secret::new(request.password) };
+        let set = app
+            .service()
+            .reset_password(call.proof()?, app.authenticator(), &call.view, wanted, &call.context)
+            .await;
+        set.map(|()| SetPasswordReply {}).map_err(status)
+    }
+
+    pub(super) async fn list_tokens(
+        &self,
+        call: AdminCall,
+        request: ListTokensRequest,
+    ) -> Result<ListTokensReply, Status> {
+        let tokens = if request.id.is_empty() {
+            let user = user_id(&call, &request.login)?;
+            self.app.service().tokens_for(call.proof()?, &call.view, user).map_err(status)?
+        } else {
+            let found = call.view.token(token_id(&call, &request.id)?);
+            Vec::from_iter(found.map_err(|error| status(error.into()))?)
+        };
         let tokens = tokens.into_iter().map(|token| AccessToken {
             id: shown(&token.id),
             label: token.label,
@@ -188,6 +286,15 @@ impl AdminParts {
             self.app.service().delete_any_token(call.proof()?, token, &call.context).await;
         deleted.map(|()| DeleteTokenReply {}).map_err(status)
     }
+}
+
+/// Reads the id of a token, or finds that of an access key.
+fn token_id(call: &AdminCall, text: &str) -> Result<RecordId, Status> {
+    let pair = call.view.token_by_hash(&access_key_hash(text));
+    let id = pair.map_err(|error| status(error.into()))?.map(|pair| shown(&pair.id));
+    id.as_deref().unwrap_or(text).parse().map_err(|_no_id| {
+        Status::invalid_argument(format!("`{text}` is not a valid token id or S3 key"))
+    })
 }
 
 fn token_request(request: CreateTokenRequest) -> TokenRequest {

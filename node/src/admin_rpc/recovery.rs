@@ -44,6 +44,9 @@ pub(super) async fn survey_group(
         serde_json::to_value(&survey).map_err(|error| Status::internal(error.to_string()))?;
     found["refusal"] = json!(refusal);
     found["losses"] = json!(losses);
+    let datasources = metadata.system_stale().datasources();
+    let datasources = datasources.map_err(|error| Status::internal(error.to_string()))?;
+    found["datasources"] = datasources.into_iter().map(|datasource| datasource.name).collect();
     for node in found["nodes"].as_array_mut().into_iter().flatten() {
         let id = node["node"].as_u64().unwrap_or_default();
         node["name"] = Value::from(name_of(metadata, id));

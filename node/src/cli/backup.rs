@@ -49,11 +49,14 @@ the recovery sheet (`skep key export`) are enough for `skep restore-cluster --fr
 unencrypted unless the cluster is encrypted. To restore that, you also need the cluster's disks.
 
 Examples:
-  skep backup run /mnt/backup/skep --config /etc/skep/skep.toml
+  skep backup run /mnt/backup/skep
   skep backup schedule s3://backups/skep --at 02:00 --credentials s3.env --config skep.toml
   skep backup extract /mnt/backup/skep common-files/Reports --to reports --sheet sheet.txt
   skep backup prune /mnt/backup/skep --keep-daily 14 --keep-monthly 12 --yes --sheet sheet.txt
-  skep backup /var/backups/skep/$(date +%F) --config /etc/skep/skep.toml";
+  skep backup /var/backups/skep/$(date +%F)";
+
+const WITHOUT_CONTENTS: &str =
+    "this backup lacks all files above 4 KiB; `skep backup run TARGET` copies those too";
 
 const OFFLINE_NOTE: &str = "\
 The backup lacks any changes after these times, including revocations, so check the shares after a
@@ -69,7 +72,7 @@ restore. Keep what is left of the data folder.";
 pub(super) struct BackupArguments {
     #[command(subcommand)]
     command: Option<commands::OffsiteCommand>,
-    /// A new or empty folder on this machine, for a backup without contents.
+    /// A new or empty folder, with a slash in its path, for a backup without contents.
     #[arg(value_name = "DIR", required = true)]
     folder: Option<PathBuf>,
     /// Reads what is intact of a stopped node's metadata, or only the spare copies on its devices
@@ -80,7 +83,7 @@ pub(super) struct BackupArguments {
     #[arg(long, value_name = "FOLDER", requires = "offline")]
     with_state: Vec<PathBuf>,
     #[command(flatten)]
-    source: Option<ConfigSource>,
+    source: ConfigSource,
 }
 
 /// A snapshot that a node holds for this command. Each has its own connection, so that the unread
@@ -91,16 +94,26 @@ struct HeldSnapshot {
 }
 
 pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
-    let (folder, config) = match (&arguments.command, &arguments.folder, &arguments.source) {
-        (Some(command), ..) => return command.run(),
-        (None, Some(folder), Some(source)) => (folder, source.load()?),
-        (None, ..) => return Err(CliError::usage("give a command, or DIR and --config FILE")),
+    let folder = match (&arguments.command, &arguments.folder) {
+        (Some(command), _) => return command.run(),
+        (None, Some(folder)) => folder,
+        (None, None) => return Err(CliError::usage("give a command, or DIR")),
     };
+    let word = folder.to_string_lossy();
+    if !word.contains('/') {
+        return Err(CliError::usage(format!(
+            "`skep backup` has no command {word:?}. To back up everything, run `skep backup run \
+             TARGET`, and to restore it, `skep restore-cluster`. To write only the metadata into \
+             a folder of this name, give ./{word}"
+        )));
+    }
     if folder.starts_with("s3:") {
         return Err(CliError::usage("DIR must be a folder; for a bucket, use `skep backup run`"));
     }
+    let config = arguments.source.load()?;
     if arguments.offline {
         print_report(&offline::back_up(&config, folder, &arguments.with_state)?);
+        output::line("this backup lacks all files above 4 KiB, so keep the nodes' disks");
         let folder = folder.display();
         let file = config.file.display();
         output::line(format!(
@@ -116,8 +129,8 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
         output::line(format!("{}: {} rows", group.name, group.rows));
     }
     backup.finish()?;
-    output::line(format!("the backup in {} is complete", folder.display()));
-    output::line("it has no contents of files above 4 KiB; `skep backup run` copies those too");
+    output::line(format!("wrote the metadata to {}", folder.display()));
+    output::line(WITHOUT_CONTENTS);
     output::line(destination::SHEET_NOTE);
     Ok(())
 }
@@ -130,7 +143,11 @@ fn print_report(report: &OfflineReport) {
     for warning in &report.warnings {
         output::line(format!("warning: {warning}"));
     }
-    output::line(if report.warnings.is_empty() { "the backup is complete" } else { OFFLINE_NOTE });
+    output::line(if report.warnings.is_empty() {
+        "the metadata is complete"
+    } else {
+        OFFLINE_NOTE
+    });
 }
 
 /// Starts over if a node fails. A replica that turns out to be damaged refuses the next attempt

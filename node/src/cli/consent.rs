@@ -33,9 +33,13 @@ impl Consent {
         if !self.dry_run {
             return Err(unconfirmed(&loss));
         }
-        target.report(&json!({"DryRun": true, "Message": loss}), &format!("dry run: {loss}"));
+        report_dry_run(target, &loss);
         Ok(())
     }
+}
+
+pub(super) fn report_dry_run(target: &RestTarget, loss: &str) {
+    target.report(&json!({"DryRun": true, "Message": loss}), &format!("dry run: {loss}"));
 }
 
 /// Returns the refusal of a change that lacks `--yes`.

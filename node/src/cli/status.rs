@@ -2,6 +2,7 @@
 
 mod brief;
 
+use std::io::IsTerminal;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ use skep_cluster::status::verdict::StatusVerdict;
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
+use super::table::Listing;
 
 const AFTER_HELP: &str = "\
 Columns:
@@ -31,11 +33,11 @@ Columns:
 Exit codes with --check: 0 healthy; 1 warning; 2 critical; 3 the status could not be read.
 
 Examples:
-  skep status --config /etc/skep/skep.toml
-  skep status --config /etc/skep/skep.toml --brief
-  skep status --config /etc/skep/skep.toml --check
-  skep status --config /etc/skep/skep.toml --watch
-  skep status --config /etc/skep/skep.toml --json | jq .full_redundancy";
+  skep status
+  skep status --brief
+  skep status --check
+  skep status --watch
+  skep status --json | jq .full_redundancy";
 
 /// Shows the current state of nodes, devices, groups, pools, repairs and jobs.
 #[derive(Debug, Args)]
@@ -69,7 +71,10 @@ pub(super) fn run_check(arguments: &StatusArguments) -> Result<ExitCode, CliErro
         let all = serde_json::json!({"state": state, "critical": critical, "warnings": warnings});
         output::line(all.to_string());
     } else if code == 0 {
-        output::line("OK: all nodes and devices work, and redundancy is full");
+        output::line(format!(
+            "OK: all nodes and devices work, and redundancy is {}",
+            brief::redundancy_word(&found)
+        ));
     } else {
         for (level, faults) in [("CRITICAL", critical), ("WARNING", warnings)] {
             for fault in faults {
@@ -84,16 +89,21 @@ pub(super) fn run(arguments: &StatusArguments) -> Result<(), CliError> {
     arguments.target.with_admin(async |admin| {
         loop {
             let json = status(&admin).await?;
+            let now_seconds = skep_chunks::clock::System.now_micros() / 1_000_000;
             if arguments.watch && !arguments.json {
                 output::clear_screen();
             }
             if arguments.json {
                 output::line(&json);
             } else if arguments.brief {
-                let now_seconds = skep_chunks::clock::System.now_micros() / 1_000_000;
                 output::line(brief::lines(&parse(&json)?, now_seconds).join("\n"));
             } else {
-                show(&parse(&json)?);
+                let found = parse(&json)?;
+                // Scripts may rely on the first line.
+                if std::io::stdout().is_terminal() {
+                    output::line(brief::verdict_lines(&found, now_seconds).join("\n"));
+                }
+                show(&found);
             }
             if !arguments.watch {
                 return Ok(());
@@ -170,6 +180,26 @@ fn show(status: &Value) {
     }
     super::backup::status::show(&super::backup::status::within(status));
     output::heading("nodes");
+    show_nodes(status);
+    output::heading("devices");
+    show_devices(status);
+    show_groups(status);
+    show_storage(status);
+    show_jobs(status);
+    crate::cli::cluster::scrub::show(status);
+    crate::cli::cluster::worker::show(status);
+    let notes = ["advice", "warnings"].into_iter().filter_map(|name| status[name].as_array());
+    notes.flatten().filter_map(Value::as_str).for_each(output::note);
+}
+
+/// Prints one of the status's lists, such as `nodes`.
+pub(super) fn list(listing: &Listing, name: &str, show: fn(&Value)) -> Result<(), CliError> {
+    let found = listing.target.with_admin(async |admin| parse(&status(&admin).await?))?;
+    listing.print(&found[name], |_| show(&found));
+    Ok(())
+}
+
+pub(super) fn show_nodes(status: &Value) {
     let nodes = rows(status, "nodes", |row| {
         let alive = if row.flag("alive") { "up" } else { "silent" };
         vec![
@@ -189,7 +219,9 @@ fn show(status: &Value) {
         nodes,
         "no node",
     );
-    output::heading("devices");
+}
+
+pub(super) fn show_devices(status: &Value) {
     let devices = rows(status, "devices", |row| {
         let used = row.number("total_bytes").saturating_sub(row.number("free_bytes"));
         let used = format!("{} of {}", output::bytes(used), row.bytes("total_bytes"));
@@ -213,13 +245,6 @@ fn show(status: &Value) {
         "folder",
     ];
     output::table(&header, devices, "no device");
-    show_groups(status);
-    show_storage(status);
-    show_jobs(status);
-    crate::cli::cluster::scrub::show(status);
-    crate::cli::cluster::worker::show(status);
-    let notes = ["advice", "warnings"].into_iter().filter_map(|name| status[name].as_array());
-    notes.flatten().filter_map(Value::as_str).for_each(output::note);
 }
 
 /// Says how many further failures the contents and the metadata both survive.

@@ -1,12 +1,32 @@
 //! Prints JSON objects as the rows of a table.
 
-use serde_json::Value;
+use clap::Args;
+use serde::Serialize;
+use serde_json::{Value, json};
 
+use super::client::TargetNode;
 use super::rest::items;
 use crate::cli::output;
 
 /// A column's heading, the JSON pointer to its value, and the function that formats the value.
 pub(crate) type Column = (&'static str, &'static str, fn(&Value) -> String);
+
+/// The arguments of a command that lists what the admin service reports.
+#[derive(Debug, Args)]
+pub(crate) struct Listing {
+    #[command(flatten)]
+    pub(super) target: TargetNode,
+    /// Prints JSON.
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+impl Listing {
+    /// Prints the items as JSON if that was asked for, and otherwise passes them to `as_table`.
+    pub(super) fn print<T: Serialize>(&self, items: T, as_table: impl FnOnce(T)) {
+        if self.json { output::line(format!("{:#}", json!(items))) } else { as_table(items) }
+    }
+}
 
 pub(crate) fn print(rows: &[Value], columns: &[Column], if_empty: &str) {
     let header: Vec<_> = columns.iter().map(|column| column.0).collect();

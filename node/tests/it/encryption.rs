@@ -29,7 +29,7 @@ impl EncryptedNode {
     fn new() -> Self {
         let node = Self::configured();
         fs::write(node.path("printed"), node.run("init --encrypt --throwaway").unwrap()).unwrap();
-        node.run("backup rows --offline").unwrap();
+        node.run("backup ./rows --offline").unwrap();
         node
     }
 
@@ -76,8 +76,8 @@ fn a_wrong_or_missing_key_is_named_and_changes_nothing() {
         for line in [
             "node",
             "status",
-            "backup more",
-            "backup more --offline",
+            "backup ./more",
+            "backup ./more --offline",
             "backup run more",
             "restore-cluster rows --prepare",
             "restore-cluster rows --yes",
@@ -94,7 +94,7 @@ fn a_wrong_or_missing_key_is_named_and_changes_nothing() {
     fs::rename(node.path("key"), node.path("wrong")).unwrap();
     node.refuses_unchanged("key import --sheet wrong", "encrypted with another master key");
     node.run("key import --sheet sheet").unwrap();
-    node.run("backup more --offline").unwrap();
+    node.run("backup ./more --offline").unwrap();
 }
 
 #[test]

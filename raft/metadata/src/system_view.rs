@@ -23,8 +23,8 @@ pub use self::indexed::WorkspacePage;
 use crate::keys::{
     AppliedIndexKey, ClusterKey, DatasourceByNameKey, DatasourceKey, DeviceKey, DeviceNonceKey,
     GrantByWorkspaceKey, GrantKey, GroupKey, JobKey, JoinTokenKey, KeyKind, KeyPart, NamespaceKey,
-    NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByUserKey, TokenKey, TrailingName,
-    UserByLoginKey, UserKey, WorkspaceKey,
+    NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByIdKey, TokenByUserKey, TokenKey,
+    TrailingName, UserByLoginKey, UserKey, WorkspaceKey,
 };
 use crate::level::Level;
 pub use crate::state::indexes::derived::WorkspaceClass;
@@ -342,6 +342,11 @@ impl SystemView {
             Ok(hash) => self.one(&TokenKey { hash }),
             Err(_wrong_length) => Ok(None),
         }
+    }
+
+    /// Looks up a token by its id.
+    pub fn token(&self, token: RecordId) -> Result<Option<TokenRecord>, StateError> {
+        self.token_by_hash(&self.one(&TokenByIdKey { token })?.unwrap_or_default())
     }
 
     /// Returns all tokens of a user.

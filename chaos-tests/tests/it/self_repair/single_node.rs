@@ -69,7 +69,7 @@ async fn a_damaged_spare_is_replaced_and_an_offline_backup_uses_it() {
     store(&cluster, 0, &mut oracle, 5, 1_000).await;
     cluster.kill(0);
     damage(&cluster, 0, FILES, ".sst");
-    assert!(restore_offline(&mut cluster, &[]).await.contains("the backup is complete"));
+    assert!(restore_offline(&mut cluster, &[]).await.contains("the metadata is complete"));
     oracle.check(&cluster.client(0)).await;
 }
 

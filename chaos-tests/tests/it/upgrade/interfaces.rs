@@ -171,13 +171,14 @@ fn no_command_or_flag_has_gone() {
         let words: Vec<_> = command.split(' ').skip(1).chain(["-h"]).collect();
         let help = skep(&words).into_stdout().unwrap();
         let section = |title: &'static str| {
-            let rest = help.lines().skip_while(move |line| *line != title).skip(1);
-            rest.take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("       "))
+            let blocks = help.split("\n\n").filter_map(|block| block.split_once('\n'));
+            let meant = blocks.filter(move |(heading, _)| heading.to_lowercase().ends_with(title));
+            meant.flat_map(|(_, rest)| rest.lines()).filter(|line| !line.starts_with("       "))
         };
-        let names = section("Commands:").filter_map(|line| line.split_whitespace().next());
+        let names = section("commands:").filter_map(|line| line.split_whitespace().next());
         waiting.extend(names.map(|name| format!("{command} {name}")));
         for line in
-            section("Options:").filter(|line| !line.contains("-h, ") && !line.contains("-V, "))
+            section("options:").filter(|line| !line.contains("-h, ") && !line.contains("-V, "))
         {
             let flags = line.split_whitespace().take_while(|word| word.starts_with('-'));
             lines.extend(flags.map(|flag| format!("{command} {}", flag.trim_end_matches(','))));

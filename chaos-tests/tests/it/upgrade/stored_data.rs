@@ -47,7 +47,7 @@ async fn the_cluster_of_each_release_opens_whole_and_is_upgraded() {
         store(&mut Oracle::default(), &cluster, "/common-files/new", 200_000).await;
         assert_same_answers(&cluster, 0).await;
         assert_intact(&cluster).await;
-        skep(&cluster, 0, "backup later").unwrap();
+        skep(&cluster, 0, "backup ./later").unwrap();
         assert_eq!(format_of(&cluster, "later/skep-backup.json"), format_at(newest_level()));
         if has_faults {
             assert_files_without_parity_forbid_a_stop(&cluster).await;

@@ -125,7 +125,8 @@ impl ActionRequest<'_> {
                 Ok(SearchOutcome::Found) => format!(
                     "files of datasource {name} would be lost, because too few of their shards \
                      are on devices that answer; bring back a missing node or disk and wait for \
-                     the repair, or use --force to accept the loss"
+                     the repair, or use --force to accept the loss; `skep backup fill` then \
+                     restores only what an off-site backup holds"
                 ),
                 Err(failure) => format!(
                     "the files of datasource {name} cannot be checked ({}); if it has lost its \

@@ -136,7 +136,7 @@ fn advise(status: &mut ClusterStatus) {
     let is_full = status.devices.iter().any(|device| device.state == "full");
     if status.deleted_bytes > 0 {
         let advice = format!(
-            "permanently deleted files take {}; `skep purge --yes` frees them",
+            "permanently deleted files take {}; if nobody needs them back, `skep purge` frees them",
             size(status.deleted_bytes)
         );
         if is_full {

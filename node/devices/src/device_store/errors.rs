@@ -39,8 +39,8 @@ pub enum OpenError {
     },
     /// The folder for a new device is not empty.
     #[error(
-        "the folder {} is not empty: a new device needs an empty one; empty it or choose \
-         another",
+        "the folder {} is not empty: a new device needs an empty one; choose another, or \
+         move its files away",
         .folder.display()
     )]
     NotEmpty {

@@ -133,6 +133,11 @@ impl<'a> TargetLock<'a> {
     }
 }
 
+/// Returns the number of locks in a target.
+pub(crate) async fn count(target: &BackupTarget) -> Result<usize, OffsiteError> {
+    Ok(target.names(LOCKS).await?.len())
+}
+
 /// Removes all locks, and returns their number. A command that is still running then fails.
 pub(crate) async fn remove_all(target: &BackupTarget) -> Result<usize, OffsiteError> {
     let names = target.names(LOCKS).await?;

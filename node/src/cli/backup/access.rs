@@ -11,8 +11,8 @@ use skep_devices::durable_file::FileError;
 use crate::backup::offsite::credentials::BucketCredentials;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::target::{BackupTarget, IfNew};
-use crate::cli::ConfigSource;
 use crate::cli::errors::CliError;
+use crate::cli::{ConfigSource, DEFAULT_CONFIG};
 
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
@@ -81,11 +81,11 @@ impl TargetAccess {
     pub(super) async fn open(&self) -> Result<BackupTarget, CliError> {
         let master = match (&self.sheet, self.config.clone()) {
             (Some(sheet), _) => read_sheet(sheet)?,
-            (None, Some(config)) => {
+            (None, config) if config.is_some() || Path::new(DEFAULT_CONFIG).exists() => {
                 let source = ConfigSource { config, set: Vec::new() };
                 MasterKey::load(&source.load()?.node.master_key_file)?
             }
-            (None, None) => {
+            (None, _) => {
                 return Err(CliError::usage("backups are encrypted: give --sheet or --config"));
             }
         };

@@ -5,7 +5,7 @@ use clap::Subcommand;
 use super::access::TargetAccess;
 use super::fill::FillArguments;
 use super::inspect::{ExtractArguments, VerifyArguments, list};
-use super::prune::{PruneArguments, unlock};
+use super::prune::{PruneArguments, UnlockArguments};
 use super::run::BackupRunArguments;
 use super::schedule::ScheduleArguments;
 use super::status::BackupStatusArguments;
@@ -32,7 +32,7 @@ pub(super) enum OffsiteCommand {
     /// Restores all contents that the running cluster cannot read.
     Fill(FillArguments),
     /// Removes the locks that killed commands have left in a target.
-    Unlock(TargetAccess),
+    Unlock(UnlockArguments),
 }
 
 impl OffsiteCommand {
@@ -46,7 +46,7 @@ impl OffsiteCommand {
             Self::Prune(arguments) => block_on(arguments.run()),
             Self::Extract(arguments) => block_on(arguments.run()),
             Self::Fill(arguments) => block_on(arguments.run()),
-            Self::Unlock(access) => block_on(unlock(access)),
+            Self::Unlock(arguments) => block_on(arguments.run()),
         }
     }
 }

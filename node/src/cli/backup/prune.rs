@@ -21,6 +21,9 @@ pub(super) struct PruneArguments {
     /// Removes the backups; without this flag, the command is a dry run.
     #[arg(long)]
     yes: bool,
+    /// Only says what would be deleted, as the command also does without --yes.
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
     #[command(flatten)]
     access: TargetAccess,
 }
@@ -49,16 +52,32 @@ impl PruneArguments {
         if plan.freed_bytes > 0 && matches!(target.location, TargetLocation::Bucket { .. }) {
             output::note("a versioned bucket frees this only by a lifecycle rule for old versions");
         }
-        if !self.yes {
+        if self.dry_run || !self.yes {
             output::note("nothing was changed; to proceed, run the command again with --yes");
         }
         Ok(())
     }
 }
 
-pub(super) async fn unlock(access: &TargetAccess) -> Result<(), CliError> {
-    let count = lock::remove_all(&access.open().await?).await?;
-    let as_text = || output::line(format!("removed locks: {count}"));
-    access.options.print(&json!({"removed_locks": count}), as_text);
-    Ok(())
+#[derive(Debug, Args)]
+pub(super) struct UnlockArguments {
+    /// Only counts the locks.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    access: TargetAccess,
+}
+
+impl UnlockArguments {
+    pub(super) async fn run(&self) -> Result<(), CliError> {
+        let target = self.access.open().await?;
+        let (key, count) = if self.dry_run {
+            ("locks", lock::count(&target).await?)
+        } else {
+            ("removed_locks", lock::remove_all(&target).await?)
+        };
+        let as_text = || output::line(format!("{}: {count}", key.replace('_', " ")));
+        self.access.options.print(&json!({key: count}), as_text);
+        Ok(())
+    }
 }

@@ -16,6 +16,7 @@ use crate::cli::cluster::spread_homes::SpreadHomesArguments;
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
 use crate::cli::rest::RestTarget;
+use crate::cli::table::Listing;
 use crate::cli::{amount, output};
 
 const AFTER_HELP: &str = "\
@@ -45,10 +46,7 @@ pub(crate) struct DatasourceArguments {
 #[derive(Debug, Subcommand)]
 enum DatasourceCommand {
     /// Lists all datasources.
-    List {
-        #[command(flatten)]
-        target: TargetNode,
-    },
+    List(Listing),
     /// Creates a datasource with its own Raft group.
     Create {
         #[command(flatten)]
@@ -102,10 +100,7 @@ enum DatasourceCommand {
     },
     /// Lists the versioning policies with their age and size limits. Administrators can create
     /// custom policies through the API.
-    Policies {
-        #[command(flatten)]
-        target: TargetNode,
-    },
+    Policies(Listing),
 }
 
 /// The arguments of `skep datasource set`.
@@ -158,7 +153,7 @@ fn profile_text(text: &str) -> Result<String, String> {
 
 pub(crate) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
     match &arguments.command {
-        DatasourceCommand::List { target } => {
+        DatasourceCommand::List(listing) => {
             let header = [
                 "id",
                 "name",
@@ -171,11 +166,9 @@ pub(crate) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
                 "recycle bins",
                 "degraded writes",
             ];
-            output::table(
-                &header,
-                datasources(target)?.into_iter().map(row).collect(),
-                "no datasource",
-            );
+            listing.print(datasources(&listing.target)?, |all| {
+                output::table(&header, all.into_iter().map(row).collect(), "no datasource");
+            });
         }
         DatasourceCommand::Create { target, name, profile, quota, degraded_writes } => {
             let request = CreateDatasourceRequest {
@@ -212,7 +205,9 @@ pub(crate) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
             consent.ask(&report, loss, || crate::cli::action::apply(target, &spread))?;
         }
         DatasourceCommand::SpreadHomes(spread) => spread_homes::run(spread)?,
-        DatasourceCommand::Policies { target } => list_policies(target)?,
+        DatasourceCommand::Policies(listing) => {
+            listing.print(policies(&listing.target)?, list_policies)
+        }
     }
     Ok(())
 }
@@ -236,8 +231,8 @@ fn policies(target: &TargetNode) -> Result<Vec<Policy>, CliError> {
     Ok(reply.policies)
 }
 
-fn list_policies(target: &TargetNode) -> Result<(), CliError> {
-    let rows = policies(target)?.into_iter().map(|policy| {
+fn list_policies(policies: Vec<Policy>) {
+    let rows = policies.into_iter().map(|policy| {
         let kind = if policy.built_in { "built in" } else { "custom" };
         let limits = limits_text(&policy);
         vec![
@@ -260,7 +255,6 @@ fn list_policies(target: &TargetNode) -> Result<(), CliError> {
         "datasources",
     ];
     output::table(&heads, rows.collect(), "no policy");
-    Ok(())
 }
 
 /// Formats the size limits of a policy.

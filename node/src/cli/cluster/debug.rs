@@ -15,12 +15,12 @@ These commands are read-only. They query the devices directly, and report any no
 that does not respond.
 
 Examples:
-  skep debug chunk --path holidays/beach.jpg --config /etc/skep/skep.toml
-  skep debug chunk --path 0b9f7a52-…/cv.pdf --datasource personal --config /etc/skep/skep.toml
-  skep debug chunk --chunk 1.4.72 --config /etc/skep/skep.toml
-  skep debug segment --config /etc/skep/skep.toml
-  skep debug segment --name large-0000000000000001.seg --config /etc/skep/skep.toml
-  skep debug log --config /etc/skep/skep.toml";
+  skep debug chunk --path holidays/beach.jpg
+  skep debug chunk --path 0b9f7a52-…/cv.pdf --datasource personal
+  skep debug chunk --chunk 1.4.72
+  skep debug segment
+  skep debug segment --name large-0000000000000001.seg
+  skep debug log";
 
 /// Inspects chunks, segments and the Raft log.
 #[derive(Debug, Args)]

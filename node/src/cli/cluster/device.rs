@@ -8,7 +8,8 @@ use skep_ports::ClusterAction;
 
 use crate::cli::action::{MovingArguments, RemovalArguments};
 use crate::cli::errors::CliError;
-use crate::cli::output;
+use crate::cli::table::Listing;
+use crate::cli::{output, status};
 
 const AFTER_HELP: &str = "\
 None of these commands needs a restart. Removing or replacing a device cannot be undone, and is a
@@ -16,13 +17,13 @@ dry run without --yes. An empty disk that is mounted in place of a dead one is r
 refilled without any command.
 
 Examples:
-  skep device add /mnt/disk2 --config /etc/skep/skep.toml
-  skep device set-weight 7 2000 --config /etc/skep/skep.toml
-  skep device drain 7 --config /etc/skep/skep.toml
-  skep device remove 7 --yes --config /etc/skep/skep.toml
-  skep device replace 7 --path /mnt/disk3 --yes --config /etc/skep/skep.toml";
+  skep device add /mnt/disk2
+  skep device set-weight 7 2000
+  skep device drain 7
+  skep device remove 7 --yes
+  skep device replace 7 --path /mnt/disk3 --yes";
 
-/// Adds, drains, removes and replaces the disks of running nodes.
+/// Lists, adds, drains, removes and replaces the disks of running nodes.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct DeviceArguments {
@@ -32,6 +33,8 @@ pub(crate) struct DeviceArguments {
 
 #[derive(Debug, Subcommand)]
 enum DeviceCommand {
+    /// Lists the devices of all nodes.
+    List(Listing),
     /// Adds an empty folder as a device. The node remembers it, so its configuration can stay.
     Add {
         /// Absolute path of the folder on the node's machine.
@@ -78,7 +81,7 @@ enum DeviceCommand {
 
 #[derive(Debug, Args)]
 struct ChosenDevice<How: Args> {
-    /// Id of the device, as shown by `skep status`.
+    /// Id of the device, as shown by `skep device list`.
     id: u64,
     #[command(flatten)]
     how: How,
@@ -86,6 +89,7 @@ struct ChosenDevice<How: Args> {
 
 pub(crate) fn run(arguments: &DeviceArguments) -> Result<(), CliError> {
     match &arguments.command {
+        DeviceCommand::List(listing) => status::list(listing, "devices", status::show_devices),
         DeviceCommand::Add { path, weight, node, how } => {
             let (node, path) = (node.clone(), path.clone());
             how.run(&ClusterAction::AddDevice { node, path, weight: *weight })

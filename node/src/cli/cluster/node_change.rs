@@ -4,10 +4,11 @@ use clap::{Args, Subcommand};
 use skep_ports::ClusterAction;
 
 use super::ok_to_stop::{self, OkToStopArguments};
-use crate::cli::ConfigSource;
 use crate::cli::action::{MovingArguments, RemovalArguments};
 use crate::cli::errors::CliError;
 use crate::cli::setup::ready;
+use crate::cli::table::Listing;
+use crate::cli::{ConfigSource, status};
 
 const REMOVE_AFTER_HELP: &str = "\
 A node that responds is emptied first, and must keep running until it has left `skep status`. The
@@ -17,8 +18,8 @@ its folders and join it as a new node.
 If a majority of the nodes is gone, recover the groups first: see `skep recover --help`.
 
 Examples:
-  skep node remove n4 --config /etc/skep/skep.toml
-  skep node remove n4 --yes --config /etc/skep/skep.toml";
+  skep node remove n4
+  skep node remove n4 --yes";
 
 const REPLACE_AFTER_HELP: &str = "\
 The next new node that brings a device is the successor. It may take the old name, and gets a new
@@ -26,11 +27,13 @@ id. Until then, the other nodes restore as much redundancy as they have room for
 will come, run `skep node forget`, first with --dry-run. Both show the progress only with --wait.
 
 Examples:
-  skep node replace n3 --config /etc/skep/skep.toml
-  skep node replace n3 --yes --config /etc/skep/skep.toml";
+  skep node replace n3
+  skep node replace n3 --yes";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeCommand {
+    /// Lists the nodes.
+    List(Listing),
     OkToStop(OkToStopArguments),
     /// Succeeds if the configured node is ready for requests, as its /readyz says.
     Ready(ConfigSource),
@@ -59,7 +62,7 @@ pub(crate) enum NodeCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct ChosenNode<How: Args> {
-    /// Id or name of the node, as shown by `skep status`.
+    /// Id or name of the node, as shown by `skep node list`.
     node: String,
     #[command(flatten)]
     how: How,
@@ -67,6 +70,7 @@ pub(crate) struct ChosenNode<How: Args> {
 
 pub(crate) fn run(command: &NodeCommand) -> Result<(), CliError> {
     match command {
+        NodeCommand::List(listing) => status::list(listing, "nodes", status::show_nodes),
         NodeCommand::OkToStop(arguments) => ok_to_stop::run(arguments),
         NodeCommand::Ready(source) => ready::run(source),
         NodeCommand::Drain(ChosenNode { node, how }) => {

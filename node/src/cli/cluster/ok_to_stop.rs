@@ -17,8 +17,8 @@ The command changes nothing and reserves nothing, so stop only one node after ea
 never succeeds in a cluster of one or two nodes, and does not wait there.
 
 Examples:
-  skep node ok-to-stop --wait 600 --config /etc/skep/skep.toml && systemctl restart skep
-  skep node ok-to-stop n3 --json --config /etc/skep/skep.toml";
+  skep node ok-to-stop --wait 600 && systemctl restart skep
+  skep node ok-to-stop n3 --json";
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -33,12 +33,16 @@ pub(crate) struct OkToStopArguments {
     node: Option<String>,
     #[command(flatten)]
     target: TargetNode,
-    /// Repeats the check until it succeeds, for at most this many seconds.
-    #[arg(long, value_name = "SECONDS", default_value_t = 0)]
+    /// Repeats the check until it succeeds, for at most this long, such as 600 (seconds) or 10m.
+    #[arg(long, value_name = "TIME", default_value_t = 0, value_parser = seconds)]
     wait: u64,
     /// Prints a JSON object instead of a sentence.
     #[arg(long)]
     json: bool,
+}
+
+fn seconds(text: &str) -> Result<u64, String> {
+    text.parse().or_else(|_has_unit| crate::cli::amount::age(text))
 }
 
 pub(crate) fn run(arguments: &OkToStopArguments) -> Result<(), CliError> {

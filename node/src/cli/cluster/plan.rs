@@ -38,8 +38,8 @@ can be repeated, and all are made at once.
 Examples:
   skep plan cluster.toml
   skep plan cluster.toml --profile 4+2 --json
-  skep plan --add-node 4x16TB,zone=b --config /etc/skep/skep.toml
-  skep plan --add-disk n1=2x16TB --remove-node n3 --config /etc/skep/skep.toml";
+  skep plan --add-node 4x16TB,zone=b
+  skep plan --add-disk n1=2x16TB --remove-node n3";
 
 /// Shows the profile, the room and what may fail, before and after changes. It changes nothing.
 #[derive(Debug, Args)]
@@ -82,7 +82,7 @@ fn cluster(arguments: &PlanArguments) -> Result<ClusterModel, CliError> {
     let is_given = |config: &PathBuf| std::env::var_os("SKEP_CONFIG") != Some(config.into());
     match (&arguments.file, &arguments.config) {
         (Some(file), config) if !config.as_ref().is_some_and(is_given) => description::read(file),
-        (None, Some(config)) => {
+        (None, config) => {
             let config =
                 ConfigSource { config: config.clone(), set: arguments.set.clone() }.load()?;
             let address = arguments.address.clone();

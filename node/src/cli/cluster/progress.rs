@@ -21,7 +21,7 @@ const AFTER_HELP: &str = "\
 The command only watches, so Ctrl-C does not stop the work. Use `skep worker pause` for that.
 
 Examples:
-  skep progress --config /etc/skep/skep.toml";
+  skep progress";
 
 /// Shows a progress bar until all data is in its place and has its full redundancy.
 #[derive(Debug, Args)]

@@ -12,8 +12,8 @@ itself against the loss of a zone only if it would then be at most two thirds fu
 does both now, and goes up to four fifths. Other pools do not need it.
 
 Examples:
-  skep rebalance --dry-run --config /etc/skep/skep.toml
-  skep rebalance --config /etc/skep/skep.toml";
+  skep rebalance --dry-run
+  skep rebalance";
 
 /// Spreads the data of an upgraded cluster evenly, so that it survives the loss of a zone.
 #[derive(Debug, Args)]

@@ -13,6 +13,8 @@ use crate::cli::output;
 /// The timeout for recovery, which applies a replica's whole log and copies its state.
 const CALL_TIMEOUT: Duration = Duration::from_secs(360);
 
+const SYSTEM: &str = "system";
+
 const AFTER_HELP: &str = "\
 A group keeps working as long as a majority of its voters is up. Use this command only if that
 majority is permanently gone.
@@ -29,17 +31,18 @@ reverted to an earlier version. Files that were reverted or could not be checked
 Steps:
   1. Make sure that the nodes shown as unreachable are down, and keep them down until recovery is
      complete. Otherwise they may keep acknowledging writes, and those writes will be lost.
-  2. Recover the group `system`, then the datasources.
+  2. Recover the group `system`, then the datasources. --all does both.
   3. Run `skep node remove NAME` for each node that is permanently gone, so that erasure coding and
      placement adapt to the remaining nodes. Wipe it before it is started again.
+  4. If files are unreadable, restore them with `skep backup fill TARGET`.
 
 Votes are shown as term-member, and log entries as term-member:index. If the command is
 interrupted, run it again.
 
 Examples:
-  skep recover --group system --config /etc/skep/skep.toml
-  skep recover --group system --yes --config /etc/skep/skep.toml
-  skep recover --group pydiods1 --json --config /etc/skep/skep.toml | jq .choice";
+  skep recover --all
+  skep recover --all --yes
+  skep recover --group pydiods1 --json | jq .choice";
 
 /// Shows the surviving replicas of a group that lost its quorum; with --yes, recovers the group.
 #[derive(Debug, Args)]
@@ -48,8 +51,11 @@ pub(crate) struct RecoverArguments {
     #[command(flatten)]
     target: TargetNode,
     /// The group to recover: system, the name of a datasource, or a group number.
-    #[arg(long, value_name = "GROUP")]
-    group: String,
+    #[arg(long, value_name = "GROUP", required_unless_present = "all")]
+    group: Option<String>,
+    /// Takes every group that has lost its quorum, `system` first. With --json, each gets a line.
+    #[arg(long, conflicts_with = "group")]
+    all: bool,
     /// Performs the recovery; without this flag, the command is a dry run.
     #[arg(long)]
     yes: bool,
@@ -60,41 +66,87 @@ pub(crate) struct RecoverArguments {
 
 pub(crate) fn run(arguments: &RecoverArguments) -> Result<(), CliError> {
     arguments.target.with_admin(async |admin| {
-        let request = SurveyGroupRequest { group: arguments.group.clone() };
-        let found = admin.ask(async |calls| calls.survey_group(request).await).await?;
-        let mut survey: Value = serde_json::from_str(&found.json).map_err(|error| {
-            CliError::failed(format!("the node's response is not valid JSON: {error}"))
-        })?;
-        if !arguments.json {
-            show(arguments, &survey, &found);
+        let first = arguments.group.as_deref().unwrap_or(SYSTEM);
+        let mut last = recover(arguments, &admin, first).await?;
+        if arguments.all {
+            // The recovered system group may know more datasources than this node did before.
+            let (system, _) = survey(&admin, SYSTEM).await?;
+            let names = system["datasources"].as_array().ok_or_else(|| {
+                CliError::failed("this node runs an older release; name each group with --group")
+            })?;
+            for name in names.iter().filter_map(Value::as_str) {
+                last = recover(arguments, &admin, name).await?.or(last);
+            }
         }
-        let recovered = decide(arguments, &admin, &survey, &found).await;
-        if arguments.json {
-            survey["recovered"] = recovered.as_ref().map_or(Value::Null, Clone::clone);
-            output::line(survey.to_string());
+        match last {
+            Some(_) if !arguments.yes => {
+                output::note("nothing was changed; to proceed, run the command again with --yes");
+            }
+            Some(survey) if !arguments.json => {
+                if !arguments.all {
+                    output::line("next: recover the other groups that have lost their quorum");
+                }
+                output::line(next_steps(&survey));
+            }
+            _ => {}
         }
-        recovered.map(|_done| ())
+        Ok(())
     })
+}
+
+async fn survey(admin: &Admin, group: &str) -> Result<(Value, SurveyGroupReply), CliError> {
+    let request = SurveyGroupRequest { group: group.to_owned() };
+    let found = admin.ask(async |calls| calls.survey_group(request).await).await?;
+    let survey = serde_json::from_str(&found.json).map_err(|error| {
+        CliError::failed(format!("the node's response is not valid JSON: {error}"))
+    })?;
+    Ok((survey, found))
+}
+
+/// Surveys one group, and recovers it if that was confirmed. Returns the survey, unless the group
+/// was skipped.
+async fn recover(
+    arguments: &RecoverArguments,
+    admin: &Admin,
+    group: &str,
+) -> Result<Option<Value>, CliError> {
+    let (mut survey, found) = survey(admin, group).await?;
+    if arguments.all && survey["has_quorum"] == true {
+        output::note(&format!("group {group} has a quorum, and needs no recovery"));
+        return Ok(None);
+    }
+    if !arguments.json {
+        show(group, &survey, &found);
+    }
+    let recovered = decide(arguments, admin, group, &survey, &found).await;
+    if arguments.json {
+        survey["recovered"] = recovered.as_ref().map_or(Value::Null, Clone::clone);
+        output::line(survey.to_string());
+    }
+    recovered.map(|_done| Some(survey))
 }
 
 /// Recovers the group if that was confirmed and is allowed. Returns the result as JSON.
 async fn decide(
     arguments: &RecoverArguments,
     admin: &Admin,
+    group: &str,
     survey: &Value,
     found: &SurveyGroupReply,
 ) -> Result<Value, CliError> {
     if !found.refusal.is_empty() {
-        return Err(CliError::failed(format!("nothing was changed: {}", found.refusal)));
+        return Err(CliError::failed(format!(
+            "nothing was changed in this group: {}",
+            found.refusal
+        )));
     }
     if !arguments.yes {
-        output::note("nothing was changed; to proceed, run the command again with --yes");
         return Ok(Value::Null);
     }
     let (choice, last) = (&survey["choice"], &survey["choice"]["last"]);
     let number = |value: &Value| value.as_u64().unwrap_or_default();
     let request = RecoverGroupRequest {
-        group: arguments.group.clone(),
+        group: group.to_owned(),
         node: number(&choice["node"]),
         raft_id: number(&choice["raft_id"]),
         last_term: number(&last["term"]),
@@ -110,7 +162,7 @@ async fn decide(
             "\n\
              group {} was recovered from node {}; it adds replicas automatically, and `skep \
              status` shows the progress",
-            arguments.group, done.node
+            group, done.node
         ));
         for line in &done.reverted {
             output::line(format!("reverted, because its newest data is gone: {line}"));
@@ -118,7 +170,6 @@ async fn decide(
         for line in &done.unresolved {
             output::line(format!("check by hand: {line}"));
         }
-        output::line(next_steps(survey));
     }
     Ok(json!({
         "node": done.node,
@@ -149,22 +200,24 @@ fn next_steps(survey: &Value) -> String {
         _ => node["node"].to_string(),
     });
     let commands: Vec<String> = silent.map(|name| format!("  skep node remove {name}")).collect();
-    let recover = "next: recover the other groups that have lost their quorum, system first";
+    let check = "`skep unreadable` lists the files that lack shards, and `skep backup fill TARGET` \
+                 restores them from an off-site backup";
     if commands.is_empty() {
-        return recover.to_owned();
+        return check.to_owned();
     }
     format!(
-        "{recover}; then remove each permanently failed node:\n\
+        "If the disks of the failed nodes have survived, keep them, and see `skep restore-cluster \
+         --help`. Otherwise remove each node that is gone for good:\n\
          {}\n\
-         until then, writes may be rejected and the data of those nodes is not rebuilt",
+         until then, writes may be rejected and the data of those nodes is not rebuilt\n{check}",
         commands.join("\n")
     )
 }
 
-fn show(arguments: &RecoverArguments, survey: &Value, found: &SurveyGroupReply) {
+fn show(group: &str, survey: &Value, found: &SurveyGroupReply) {
     output::line(format!(
         "group {} ({}), generation {}",
-        survey["group"], arguments.group, survey["generation"]
+        survey["group"], group, survey["generation"]
     ));
     output::heading("replicas");
     let nodes = survey["nodes"].as_array().map(Vec::as_slice).unwrap_or_default();

@@ -19,7 +19,7 @@ The cluster does this by itself, slowly, once in `scrub.period_seconds`. This co
 at full speed; `skep worker throttle scrub` limits it. Whatever is wrong is queued for repair.
 
 Examples:
-  skep scrub --wait --config /etc/skep/skep.toml";
+  skep scrub --wait";
 
 /// Reads every shard and compares all replicas of the metadata now.
 #[derive(Debug, Args)]

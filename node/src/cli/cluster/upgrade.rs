@@ -16,9 +16,9 @@ level of the old release until all nodes have run the new one for five minutes. 
 has risen, you can go back by installing the old release. Afterwards only a backup leads back.
 
 Examples:
-  skep upgrade hold --config /etc/skep/skep.toml
-  skep upgrade status --json --config /etc/skep/skep.toml | jq .finished
-  skep upgrade finish --config /etc/skep/skep.toml";
+  skep upgrade hold
+  skep upgrade status --json | jq .finished
+  skep upgrade finish";
 
 /// Shows, holds or finishes an upgrade to a new release.
 #[derive(Debug, Args)]

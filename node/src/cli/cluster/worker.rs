@@ -19,10 +19,10 @@ Every node runs every worker. Pauses and limits apply to all nodes and survive r
 that is paused first finishes the piece of work that it has begun.
 
 Examples:
-  skep worker list --config /etc/skep/skep.toml
-  skep worker pause move --config /etc/skep/skep.toml
-  skep worker resume move --config /etc/skep/skep.toml
-  skep worker throttle move 20MiB --config /etc/skep/skep.toml";
+  skep worker list
+  skep worker pause move
+  skep worker resume move
+  skep worker throttle move 20MiB";
 
 /// Shows, pauses and throttles the workers that move, repair, check and clean up data.
 #[derive(Debug, Args)]

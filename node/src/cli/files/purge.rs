@@ -7,15 +7,15 @@ use skep_ports::ActionMode;
 
 use crate::cli::errors::CliError;
 use crate::cli::rest::RestTarget;
-use crate::cli::{amount, output};
+use crate::cli::{moment, output};
 
 const AFTER_HELP: &str = "\
 A purged file can no longer be read from the history or restored. Live and recycled files lose
 only the versions that somebody has deleted. An interrupted purge can be repeated.
 
 Examples:
-  skep purge --config /etc/skep/skep.toml
-  skep purge pydiods1 --older-than 2d --yes --config /etc/skep/skep.toml";
+  skep purge
+  skep purge pydiods1 --older-than 2d --yes";
 
 /// Frees the space of permanently deleted files now.
 #[derive(Debug, Args)]
@@ -26,8 +26,8 @@ pub(crate) struct PurgeArguments {
     /// The datasources to purge; all if omitted.
     #[arg(value_name = "DATASOURCE")]
     datasources: Vec<String>,
-    /// Spares the files that were deleted within this time, such as 12h or 2d.
-    #[arg(long, value_name = "AGE", value_parser = amount::age)]
+    /// Spares the files that were deleted since this time, such as 12h or yesterday.
+    #[arg(long, value_name = "TIME", value_parser = moment::age)]
     older_than: Option<u64>,
     /// Frees instead the shards of datasources that a restore has lost. A newer backup of the
     /// metadata needs them.
@@ -36,6 +36,9 @@ pub(crate) struct PurgeArguments {
     /// Confirms the purge, which cannot be undone and is otherwise a dry run.
     #[arg(long)]
     yes: bool,
+    /// Only says what would be deleted, as the command also does without --yes.
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
 }
 
 /// The sums of all steps in one datasource.
@@ -83,7 +86,7 @@ pub(crate) fn run(arguments: &PurgeArguments) -> Result<(), CliError> {
         output::note("recycle bins are not purged; to free their space, empty them first");
     } else if arguments.yes {
         output::note("the devices free the space in the background; `skep status` shows it");
-    } else {
+    } else if !arguments.dry_run {
         output::note("nothing was changed; this cannot be undone, so confirm it with --yes");
     }
     Ok(())

@@ -9,7 +9,7 @@ use skep_placement::ids::RecordId;
 
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
-use crate::cli::output;
+use crate::cli::{moment, output};
 
 const AFTER_HELP: &str = "\
 Everything below the path is restored at once: changed files get their old content as a new
@@ -25,9 +25,9 @@ If they have moved to another part of a spread datasource, their past is copied 
 A bucket of any size needs no --as. A deleted one comes back if the path is its name.
 
 Examples:
-  skep restore common-files/plans --at 2026-11-20T08:00:00Z --dry-run --config /etc/skep/skep.toml
-  skep restore common-files/plans --at 2026-11-20T08:00:00Z --config /etc/skep/skep.toml
-  skep restore personal-files/thesis.odt --at 1795000000 --as alice --config /etc/skep/skep.toml";
+  skep restore common-files/plans --at 2026-11-20T08:00:00Z --dry-run
+  skep restore common-files/plans --at 2026-11-20T08:00:00Z
+  skep restore personal-files/thesis.odt --at yesterday --as alice";
 
 /// The timeout for a restore that fits in a single command.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -46,8 +46,8 @@ pub(crate) struct RestoreArguments {
     target: TargetNode,
     /// Path to restore, as workspace/folder or workspace/folder/file.
     path: String,
-    /// Time to restore to: RFC 3339 (2026-11-20T08:00:00Z) or Unix time in seconds.
-    #[arg(long, value_name = "TIME")]
+    /// Time to restore to, such as 2h, yesterday or 2026-11-20T08:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = moment::past_text)]
     at: String,
     /// Acts with this user's permissions and personal folders. If omitted, acts as the operator,
     /// who has full access. The user may be disabled; name a deleted one by id.

@@ -8,8 +8,8 @@ use skep_api::service::jobs::parse_job_name;
 use super::restore::follow;
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
-use crate::cli::output;
 use crate::cli::rest::RestTarget;
+use crate::cli::{moment, output};
 
 const AFTER_HELP: &str = "\
 In all workspaces, each entry returns to its state before the author's changes. What others have
@@ -19,8 +19,8 @@ token or disable the account, or its client may repeat the damage.
 The cluster does this as a job. Interrupting the command does not stop the job.
 
 Examples:
-  skep undo --by alice --since 2026-11-20T08:00:00Z --dry-run --config /etc/skep/skep.toml
-  skep undo --by alice --since 2026-11-20T08:00:00Z --config /etc/skep/skep.toml";
+  skep undo --by alice --since 2h --dry-run
+  skep undo --by alice --since 2026-11-20T08:00:00Z";
 
 /// Undoes what one person, credential or link has changed since a time.
 #[derive(Debug, Args)]
@@ -37,11 +37,11 @@ pub(crate) struct UndoArguments {
     /// Undoes only the changes made with password, token:ID or session:ID, or those of undo:ID.
     #[arg(long)]
     credential: Option<String>,
-    /// Start of the period: RFC 3339 (2026-11-20T08:00:00Z) or Unix time in seconds.
-    #[arg(long, value_name = "TIME")]
+    /// Start of the period, such as 2h, yesterday or 2026-11-20T08:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = moment::past_text)]
     since: String,
     /// End of the period, such as that of a dry run. If omitted, it is now.
-    #[arg(long, value_name = "TIME")]
+    #[arg(long, value_name = "TIME", value_parser = moment::past_text)]
     until: Option<String>,
     /// Undoes only in this workspace or workspace/folder.
     #[arg(long)]

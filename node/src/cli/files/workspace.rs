@@ -1,6 +1,7 @@
 //! `skep workspace`: manages workspaces (named views of folders) and their permissions.
 
 use clap::{Args, Subcommand, ValueEnum};
+use serde_json::json;
 use skep_cluster::admin_wire::{
     ChangeWorkspaceRequest, CreateWorkspaceRequest, DeleteWorkspaceRequest, GrantRequest,
     ListWorkspacesRequest, Workspace,
@@ -9,17 +10,19 @@ use skep_cluster::admin_wire::{
 use crate::cli::client::TargetNode;
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
+use crate::cli::people::group;
 use crate::cli::rest::RestTarget;
+use crate::cli::table::Listing;
 use crate::cli::{amount, output};
 
 const AFTER_HELP: &str = "\
 Examples:
-  skep workspace list --config /etc/skep/skep.toml
-  skep workspace create plans --config /etc/skep/skep.toml
-  skep workspace create archive --config /etc/skep/skep.toml --datasource archive --folder /
-  skep workspace set plans --quota 50GiB --skip-recycle true --config /etc/skep/skep.toml
-  skep workspace grant plans --user alice --permission rw --config /etc/skep/skep.toml
-  skep workspace grant plans --user alice --permission none --config /etc/skep/skep.toml";
+  skep workspace list
+  skep workspace create plans
+  skep workspace create archive --datasource archive --folder /
+  skep workspace set plans --quota 50GiB --skip-recycle true
+  skep workspace grant plans --user alice --permission rw
+  skep workspace grant plans --group /staff --permission r";
 
 /// Lists, creates, changes or deletes workspaces, and grants access to them.
 #[derive(Debug, Args)]
@@ -54,10 +57,7 @@ impl Permission {
 #[derive(Debug, Subcommand)]
 enum WorkspaceCommand {
     /// Lists all workspaces and their permissions.
-    List {
-        #[command(flatten)]
-        target: TargetNode,
-    },
+    List(Listing),
     /// Creates a workspace that exposes a folder of a datasource.
     Create {
         #[command(flatten)]
@@ -99,19 +99,55 @@ enum WorkspaceCommand {
         #[command(flatten)]
         consent: Consent,
     },
-    /// Grants or revokes a user's access to a workspace.
-    Grant {
-        #[command(flatten)]
-        target: TargetNode,
-        /// Slug of the workspace.
-        slug: String,
-        /// The user's login or id. An external user needs the id.
-        #[arg(long, value_name = "LOGIN")]
-        user: String,
-        /// The user's new permission. It overrides --everybody and the user's groups.
-        #[arg(long, value_enum, value_name = "PERMISSION")]
-        permission: Permission,
-    },
+    /// Grants or revokes the access of a user or a user group to a workspace.
+    Grant(GrantArguments),
+}
+
+#[derive(Debug, Args)]
+struct GrantArguments {
+    #[command(flatten)]
+    target: TargetNode,
+    /// Slug of the workspace.
+    slug: String,
+    /// The user's login or id. An external user needs the id.
+    #[arg(long, value_name = "LOGIN", required_unless_present = "group")]
+    user: Option<String>,
+    /// The path of a user group instead, such as /staff/sales.
+    #[arg(long, value_name = "PATH", value_parser = group::normalized, conflicts_with = "user")]
+    group: Option<String>,
+    /// The new permission. It overrides --everybody and that of the groups above.
+    #[arg(long, value_enum, value_name = "PERMISSION")]
+    permission: Permission,
+}
+
+fn grant(
+    GrantArguments { target, slug, user, group, permission }: &GrantArguments,
+) -> Result<(), CliError> {
+    let name = user.clone().or_else(|| group.clone()).unwrap_or_default();
+    if group.is_some() {
+        let rest = RestTarget::of(target.clone());
+        let role = group::id_of(&rest, &name)?;
+        let workspace = named(target, slug)?.id;
+        // In this order, an interrupted change never gives more than was asked for.
+        let (writes, reads) = (*permission == Permission::Rw, *permission != Permission::None);
+        for (right, is_given) in [("write", writes), ("read", reads)] {
+            let action = json!({"Name": right, "Value": u8::from(is_given).to_string()});
+            rest.call(
+                "PUT /a/acl",
+                &json!({"RoleID": role, "WorkspaceID": workspace, "Action": action}),
+            )?;
+        }
+    } else {
+        let request = GrantRequest {
+            login: name.clone(),
+            workspace: slug.clone(),
+            permission: permission.text(),
+        };
+        target
+            .with_admin(async |admin| admin.ask(async |calls| calls.grant(request).await).await)?;
+    }
+    output::line(format!("the permission of {name} on {slug} is now {}", permission.text()));
+    Ok(())
 }
 
 /// The arguments of `skep workspace set`.
@@ -161,7 +197,7 @@ fn change(set: &WorkspaceSetArguments) -> Result<(), CliError> {
 
 pub(crate) fn run(arguments: &WorkspaceArguments) -> Result<(), CliError> {
     match &arguments.command {
-        WorkspaceCommand::List { target } => list(target)?,
+        WorkspaceCommand::List(listing) => listing.print(all(&listing.target)?, list),
         WorkspaceCommand::Create {
             target,
             slug,
@@ -193,20 +229,7 @@ pub(crate) fn run(arguments: &WorkspaceArguments) -> Result<(), CliError> {
             let report = RestTarget::of(target.clone());
             consent.ask(&report, || loss(target, slug), || delete(target, slug))?;
         }
-        WorkspaceCommand::Grant { target, slug, user, permission } => {
-            let request = GrantRequest {
-                login: user.clone(),
-                workspace: slug.clone(),
-                permission: permission.text(),
-            };
-            target.with_admin(async |admin| {
-                admin.ask(async |calls| calls.grant(request).await).await
-            })?;
-            output::line(format!(
-                "the permission of {user} on {slug} is now {}",
-                permission.text()
-            ));
-        }
+        WorkspaceCommand::Grant(arguments) => grant(arguments)?,
     }
     Ok(())
 }
@@ -218,11 +241,14 @@ fn all(target: &TargetNode) -> Result<Vec<Workspace>, CliError> {
     Ok(reply.workspaces)
 }
 
+fn named(target: &TargetNode, slug: &str) -> Result<Workspace, CliError> {
+    let found = all(target)?.into_iter().find(|workspace| workspace.slug == slug);
+    found.ok_or_else(|| CliError::not_found(format!("there is no workspace {slug}")))
+}
+
 /// Describes what the deletion of a workspace would end.
 fn loss(target: &TargetNode, slug: &str) -> Result<String, CliError> {
-    if !all(target)?.iter().any(|workspace| workspace.slug == slug) {
-        return Err(CliError::not_found(format!("there is no workspace {slug}")));
-    }
+    named(target, slug)?;
     RestTarget::of(target.clone()).check_deletion(&format!("/a/workspace/{slug}"))?;
     Ok(format!(
         "deleting workspace {slug} would end its grants, and every cell and public link that was \
@@ -239,7 +265,7 @@ fn delete(target: &TargetNode, slug: &str) -> Result<(), CliError> {
     Ok(())
 }
 
-fn list(target: &TargetNode) -> Result<(), CliError> {
+fn list(workspaces: Vec<Workspace>) {
     let header = [
         "slug",
         "label",
@@ -251,8 +277,7 @@ fn list(target: &TargetNode) -> Result<(), CliError> {
         "deleted",
         "id",
     ];
-    output::table(&header, all(target)?.into_iter().map(row).collect(), "no workspace");
-    Ok(())
+    output::table(&header, workspaces.into_iter().map(row).collect(), "no workspace");
 }
 
 fn row(workspace: Workspace) -> Vec<String> {

@@ -14,8 +14,8 @@ const AFTER_HELP: &str = "\
 This is experimental: it has run against a stand-in, but not against Collabora or OnlyOffice.
 
 Examples:
-  skep office enable https://office.example.org --network 10.0.0.7 --config /etc/skep/skep.toml
-  skep office test --config /etc/skep/skep.toml";
+  skep office enable https://office.example.org --network 10.0.0.7
+  skep office test";
 
 /// Sets up editing in Collabora Online or OnlyOffice.
 #[derive(Debug, Args)]

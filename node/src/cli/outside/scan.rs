@@ -15,9 +15,9 @@ An infected file stays listed, but nobody can read it until it is released. Whil
 fails, uploads go on, and files that were never scanned cannot be read.
 
 Examples:
-  skep scan enable 127.0.0.1:3310 --config /etc/skep/skep.toml
-  skep scan status --config /etc/skep/skep.toml
-  skep scan release 2-1742 --yes --config /etc/skep/skep.toml";
+  skep scan enable 127.0.0.1:3310
+  skep scan status
+  skep scan release 2-1742 --yes";
 
 const COLUMNS: [Column; 6] = [
     ("id", "/Id", text),

@@ -14,9 +14,8 @@ use crate::cli::table::{Column, text};
 
 const AFTER_HELP: &str = "\
 Examples:
-  skep webhook create https://ci.example.org/hook --folder common-files/inbox --as alice \\
-    --config /etc/skep/skep.toml
-  skep webhook list --config /etc/skep/skep.toml";
+  skep webhook create https://ci.example.org/hook --folder common-files/inbox --as alice
+  skep webhook list";
 
 /// The time for a test, which is longer than a receiver has.
 const TEST_WAIT: Duration = Duration::from_secs(45);

@@ -4,6 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use super::hand_over::{self, HandOverChoice};
+use crate::cli::consent::report_dry_run;
 use crate::cli::errors::CliError;
 use crate::cli::rest::{RestTarget, encoded, items};
 use crate::cli::table;
@@ -32,6 +33,15 @@ pub(in crate::cli) struct NamedUser {
     login: String,
 }
 
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Withdrawal {
+    #[command(flatten)]
+    user: NamedUser,
+    /// Only checks that the user exists, and says what would end.
+    #[arg(long)]
+    dry_run: bool,
+}
+
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum AccountCommand {
     /// Shows a user's profile, group, roles and teams.
@@ -54,9 +64,9 @@ pub(in crate::cli) enum AccountCommand {
     /// Lists a user's open sessions.
     Sessions(NamedUser),
     /// Ends all sessions and personal tokens of a user; keys for S3 stay.
-    SignOut(NamedUser),
+    SignOut(Withdrawal),
     /// Removes the second factors of a user who has lost them.
-    RemoveFactors(NamedUser),
+    RemoveFactors(Withdrawal),
     /// Shows or changes what the top of a user's sync folder is.
     SyncLayout {
         #[command(flatten)]
@@ -83,8 +93,8 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
     | Move { user, .. }
     | Profile { user, .. }
     | Sessions(user)
-    | SignOut(user)
-    | RemoveFactors(user)
+    | SignOut(Withdrawal { user, .. })
+    | RemoveFactors(Withdrawal { user, .. })
     | SyncLayout { user, .. }
     | HandOver { user, .. }) = command;
     let (target, name) = (&user.target, encoded(&user.login));
@@ -124,6 +134,12 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
         }
         Move { group, .. } => (put, json!({"GroupPath": group}), "moved"),
         Profile { profile, .. } => (put, json!({"Attributes": {"profile": profile}}), "updated"),
+        SignOut(asked) | RemoveFactors(asked) if asked.dry_run => {
+            let is_sign_out = matches!(command, SignOut(_));
+            let what = if is_sign_out { "sessions and personal tokens" } else { "second factors" };
+            report_dry_run(target, &format!("user {} would lose all {what}", user.login));
+            return Ok(());
+        }
         SignOut(_) => (format!("DELETE /a/skep/sessions?user={name}"), json!({}), "signed out"),
         RemoveFactors(_) => {
             let call = format!("POST /a/skep/factors/remove?user={name}");

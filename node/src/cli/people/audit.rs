@@ -16,8 +16,8 @@ use crate::cli::table::{Column, moment, text};
 
 const AFTER_HELP: &str = "\
 Examples:
-  skep audit search '+UserName:bob -Outcome:done' --config /etc/skep/skep.toml
-  skep audit export downloads.xlsx +Action:download --days 30 --config /etc/skep/skep.toml";
+  skep audit search '+UserName:bob -Outcome:done'
+  skep audit export downloads.xlsx +Action:download --days 30";
 
 /// The number of lines that one call asks for.
 const PAGE: usize = 1_000;
@@ -49,6 +49,10 @@ struct AuditSelection {
     /// The number of days to look back.
     #[arg(long, default_value_t = 7)]
     days: u32,
+    /// The earliest time instead, such as 2h, yesterday or 2026-11-20T08:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = crate::cli::moment::past)]
+    #[arg(conflicts_with = "days")]
+    since: Option<u64>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -126,7 +130,8 @@ fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
 
 impl AuditSelection {
     fn request(&self) -> Value {
-        let since = now_seconds().saturating_sub(u64::from(self.days) * DAY_SECONDS);
+        let by_days = now_seconds().saturating_sub(u64::from(self.days) * DAY_SECONDS);
+        let since = self.since.map_or(by_days, |micros| micros / 1_000_000);
         json!({"Query": format!("+Ts:>{since} {}", self.query)})
     }
 

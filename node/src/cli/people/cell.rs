@@ -14,9 +14,9 @@ const AFTER_HELP: &str = "\
 A member is a login, the path of a user group such as /staff, or team:NAME.
 
 Examples:
-  skep cell list --config /etc/skep/skep.toml
+  skep cell list
   skep cell create Plans --owner alice --path common-files/plans --writer bob --config skep.toml
-  skep cell add ID team:Design --config /etc/skep/skep.toml";
+  skep cell add ID team:Design";
 
 const COLUMNS: [Column; 6] = [
     ("name", "/Label", text),

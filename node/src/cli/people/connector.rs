@@ -18,8 +18,8 @@ use crate::cli::table::{Column, moment, text};
 const HELP: &str = "\
 Examples:
   skep connector add sso --kind oidc --url https://id.example.org/realms/staff \\
-    --client-id skep --secret-file secret.txt --config /etc/skep/skep.toml
-  skep connector sync office --dry-run --config /etc/skep/skep.toml";
+    --client-id skep --secret-file secret.txt
+  skep connector sync office --dry-run";
 const PATH: &str = "/a/skep/connectors";
 /// The time for a call that reads a whole directory.
 const PATIENCE: Duration = Duration::from_secs(3_600);

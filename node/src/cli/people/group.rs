@@ -11,9 +11,9 @@ use crate::cli::table::{Column, text};
 
 const AFTER_HELP: &str = "\
 Examples:
-  skep group create /staff --config /etc/skep/skep.toml
-  skep user move alice /staff --config /etc/skep/skep.toml
-  skep group members /staff --json --config /etc/skep/skep.toml";
+  skep group create /staff
+  skep user move alice /staff
+  skep group members /staff --json";
 
 const COLUMNS: [Column; 4] = [
     ("path", "/FullPath", text),
@@ -110,7 +110,7 @@ pub(super) fn members(target: &RestTarget, path: &str) -> Result<Vec<Value>, Cli
 }
 
 /// Returns the id of the user group at a path.
-pub(super) fn id_of(target: &RestTarget, path: &str) -> Result<String, CliError> {
+pub(in crate::cli) fn id_of(target: &RestTarget, path: &str) -> Result<String, CliError> {
     let found = all(target)?.into_iter().find(|group| group["FullPath"] == path);
     let id = found.map(|group| text(&group["Uuid"]));
     id.ok_or_else(|| CliError::not_found(format!("there is no group {path}")))
@@ -120,7 +120,7 @@ fn all(target: &RestTarget) -> Result<Vec<Value>, CliError> {
     target.search("/a/user", json!({"Queries": [{"NodeType": "GROUP"}]}), "Groups")
 }
 
-fn normalized(path: &str) -> Result<String, &'static str> {
+pub(in crate::cli) fn normalized(path: &str) -> Result<String, &'static str> {
     match path.trim_matches('/') {
         "" => Err("name a group below the root, such as /staff"),
         names => Ok(format!("/{names}")),

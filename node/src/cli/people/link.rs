@@ -14,7 +14,7 @@ use crate::cli::table::{Column, moment, text};
 
 const AFTER_HELP: &str = "\
 Examples:
-  skep link list --config /etc/skep/skep.toml
+  skep link list
   skep link create common-files/plan.pdf --owner alice --downloads 3 --days 7 --config skep.toml
   skep link create common-files/inbox --owner alice --allow upload --config skep.toml";
 

@@ -12,12 +12,12 @@ use crate::cli::table::{Column, text};
 
 const ROLE_HELP: &str = "\
 Examples:
-  skep role create Auditors --config /etc/skep/skep.toml
-  skep role add Auditors alice --config /etc/skep/skep.toml";
+  skep role create Auditors
+  skep role add Auditors alice";
 const TEAM_HELP: &str = "\
 Examples:
-  skep team create Design --owner alice --config /etc/skep/skep.toml
-  skep team add Design bob --config /etc/skep/skep.toml";
+  skep team create Design --owner alice
+  skep team add Design bob";
 
 const COLUMNS: [Column; 5] = [
     ("name", "/Label", text),

@@ -5,11 +5,9 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_cluster::admin_wire::{
-    AccessToken, DeleteTokenRequest, KeyPairLimits, KeyPairSetup, ListTokensRequest,
-};
+use skep_cluster::admin_wire::{KeyPairLimits, KeyPairSetup, ListTokensRequest};
 
-use super::token::{TokenOptions, end, row};
+use super::token::{TokenOptions, described, end, find, preview, revoke, row};
 use crate::cli::client::TargetNode;
 use crate::cli::errors::CliError;
 use crate::cli::output;
@@ -22,11 +20,11 @@ const AFTER_HELP: &str = "\
 An S3 key acts as its user. The endpoint is the address of any node, and each workspace is a bucket.
 
 Examples:
-  skep s3-key create alice --label backup --json --config /etc/skep/skep.toml
+  skep s3-key create alice --label backup --json
   skep s3-key create app --bucket media --access-key app --secret-file secret --config skep.toml
   skep s3-key create viewer --bucket media --prefix reports --read-only --config skep.toml
-  skep s3-key list alice --config /etc/skep/skep.toml
-  skep s3-key delete SKEP… --config /etc/skep/skep.toml";
+  skep s3-key list alice
+  skep s3-key delete SKEP…";
 
 /// Lists, creates or revokes keys for S3 clients.
 #[derive(Debug, Args)]
@@ -55,6 +53,9 @@ enum S3KeyCommand {
         target: TargetNode,
         /// The access key or its id, as shown by `skep s3-key list`.
         key: String,
+        /// Only shows what would be revoked.
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -93,23 +94,15 @@ pub(crate) fn run(arguments: &S3KeyArguments) -> Result<(), CliError> {
     match &arguments.command {
         S3KeyCommand::List(owner) => list(owner),
         S3KeyCommand::Create { owner, options, setup } => create(owner, options, setup),
-        S3KeyCommand::Delete { target, key } => {
-            let request = DeleteTokenRequest { id: key.clone() };
-            target.with_admin(async |admin| {
-                admin.ask(async |calls| calls.delete_token(request).await).await
-            })?;
-            output::line(format!("revoked key {key}"));
-            Ok(())
-        }
+        S3KeyCommand::Delete { target, key, dry_run: true } => preview(target, key),
+        S3KeyCommand::Delete { target, key, dry_run: false } => revoke(target, "key", key),
     }
 }
 
 fn list(owner: &KeyOwner) -> Result<(), CliError> {
-    let request = ListTokensRequest { login: owner.login.clone() };
-    let reply = owner.target.with_admin(async |admin| {
-        admin.ask(async |calls| calls.list_tokens(request).await).await
-    })?;
-    let keys = reply.tokens.into_iter().filter(|token| !token.access_key.is_empty());
+    let request = ListTokensRequest { login: owner.login.clone(), id: String::new() };
+    let tokens = find(&owner.target, request)?;
+    let keys = tokens.into_iter().filter(|token| !token.access_key.is_empty());
     if owner.json {
         output::line(keys.map(|key| described(&key)).collect::<Value>().to_string());
     } else {
@@ -121,18 +114,6 @@ fn list(owner: &KeyOwner) -> Result<(), CliError> {
         );
     }
     Ok(())
-}
-
-fn described(key: &AccessToken) -> Value {
-    json!({
-        "access_key": key.access_key,
-        "id": key.id,
-        "label": key.label,
-        "created": output::moment(key.created_at),
-        "expires": end(key.expires_at),
-        "scopes": key.scopes,
-        "bucket": key.bucket,
-    })
 }
 
 fn create(owner: &KeyOwner, options: &TokenOptions, setup: &SetupOptions) -> Result<(), CliError> {

@@ -25,12 +25,12 @@ These commands need no password, only read access to a node's files, so you can 
 reset a lost administrator password.
 
 Examples:
-  skep user list --config /etc/skep/skep.toml
-  skep user create alice --config /etc/skep/skep.toml
-  skep user password admin --config /etc/skep/skep.toml
-  skep user password alice --password-file /run/secrets/alice --config /etc/skep/skep.toml
-  skep user change alice --disabled true --config /etc/skep/skep.toml
-  skep user change alice --quota 20GiB --config /etc/skep/skep.toml";
+  skep user list
+  skep user create alice
+  skep user password admin
+  skep user password alice --password-file /run/secrets/alice
+  skep user change alice --disabled true
+  skep user change alice --quota 20GiB";
 
 /// Lists, creates, changes or deletes users, and sets passwords.
 #[derive(Debug, Args)]

@@ -10,8 +10,8 @@ use crate::cli::{ConfigSource, output};
 const AFTER_HELP: &str = "\
 Examples:
   skep config example > /etc/skep/skep.toml
-  skep config check --config /etc/skep/skep.toml
-  SKEP_NODE_ZONE=west skep config check --config /etc/skep/skep.toml --set memory.budget_mib=512";
+  skep config check
+  SKEP_NODE_ZONE=west skep config check --set memory.budget_mib=512";
 
 /// Prints an example configuration, or checks one.
 #[derive(Debug, Args)]

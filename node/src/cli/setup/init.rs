@@ -23,9 +23,9 @@ Also prints a recovery sheet with the master key. Keep it secret and store it aw
 cluster's machines: it decrypts all of the cluster's other keys.
 
 Examples:
-  skep init --config /etc/skep/skep.toml
-  skep init --config /etc/skep/skep.toml --admin-password-file /run/secrets/admin
-  skep init --config /etc/skep/skep.toml --profile 4+2 --spread";
+  skep init
+  skep init --admin-password-file /run/secrets/admin
+  skep init --profile 4+2 --spread";
 
 /// Creates a cluster with this node as its first member; then start it with `skep node`.
 #[derive(Debug, Args)]

@@ -24,14 +24,14 @@ no other server can impersonate the cluster. If a join is interrupted, run it ag
 same token. With --seed, a member whose master key file is missing fetches the key again.
 
 Examples:
-  skep join --config /etc/skep/skep.toml --token skep1.eyJhZGR…
-  skep join --config /etc/skep/skep.toml --token-file /run/secrets/join
-  skep join --config /etc/skep/skep.toml --seed n1:7100,n2:7100";
+  skep join --token skep1.eyJhZGR…
+  skep join --token-file /run/secrets/join
+  skep join --seed n1:7100,n2:7100";
 
 const TOKEN_AFTER_HELP: &str = "\
 Examples:
-  skep join-token --config /etc/skep/skep.toml
-  skep join-token --config /etc/skep/skep.toml --minutes 10 > token";
+  skep join-token
+  skep join-token --minutes 10 > token";
 
 /// Joins this node to an existing cluster; then start it with `skep node`.
 #[derive(Debug, Args)]

@@ -17,8 +17,8 @@ The master key encrypts the keys of the cluster's certificate authority and data
 is lost on all nodes and you have no recovery sheet, the cluster's files cannot be read.
 
 Examples:
-  skep key export --config /etc/skep/skep.toml
-  skep key import --config /etc/skep/skep.toml --sheet sheet.txt";
+  skep key export
+  skep key import --sheet sheet.txt";
 
 /// Prints the recovery sheet, or restores the master key file from it.
 #[derive(Debug, Args)]

@@ -1,15 +1,12 @@
 //! `skep node`: runs a node until it receives a signal.
 
-use std::path::PathBuf;
-
 use clap::Args;
-use skep_cluster::config::{Config, Overrides};
 use skep_cluster::node_errors::RunError;
 
+use crate::cli::ConfigSource;
 use crate::cli::cluster::node_change;
 use crate::cli::cluster::node_change::NodeCommand;
 use crate::cli::errors::CliError;
-use crate::cli::{ConfigSource, key_value};
 use crate::node::Node;
 
 const AFTER_HELP: &str = "\
@@ -19,17 +16,17 @@ second signal makes it exit immediately; acknowledged writes are never lost. SIG
 HTTPS certificate.
 
 Examples:
-  skep node --config /etc/skep/skep.toml
-  skep node --config /etc/skep/skep.toml --log-level debug --log-format json
-  SKEP_MEMORY_BUDGET_MIB=512 skep node --config /etc/skep/skep.toml
-  skep node drain n4 --config /etc/skep/skep.toml
-  skep node remove n4 --yes --config /etc/skep/skep.toml";
+  skep node
+  skep node --log-level debug --log-format json
+  SKEP_MEMORY_BUDGET_MIB=512 skep node
+  skep node drain n4
+  skep node remove n4 --yes";
 
 /// The stack size of runtime threads. Unoptimised builds need more than the default 2 MiB, and
 /// unused stack costs no memory.
 const STACK_BYTES: usize = 16 << 20;
 
-/// Runs a node that was set up by `skep init` or `skep join`, or drains or removes a node.
+/// Runs a node that was set up by `skep init` or `skep join`, or lists, drains or removes nodes.
 #[derive(Debug, Args)]
 #[command(
     after_help = AFTER_HELP,
@@ -45,12 +42,8 @@ pub(crate) struct NodeArguments {
 
 #[derive(Debug, Args)]
 struct RunArguments {
-    /// The node's configuration file; `skep config example` prints a template.
-    #[arg(long, value_name = "FILE", env = "SKEP_CONFIG", hide_env_values = true)]
-    config: Option<PathBuf>,
-    /// Overrides a configuration key from the file or the environment; can be repeated.
-    #[arg(long = "set", value_name = "SECTION.KEY=VALUE", value_parser = key_value)]
-    set: Vec<(String, String)>,
+    #[command(flatten)]
+    source: ConfigSource,
     /// Log level; short for --set log.level=LEVEL.
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
@@ -74,16 +67,12 @@ fn run_node(arguments: &RunArguments) -> Result<(), CliError> {
         end_with(parent)?;
     }
     crate::failpoints::arm().map_err(CliError::usage)?;
-    let config = arguments
-        .config
-        .clone()
-        .ok_or_else(|| CliError::usage("specify the node's configuration file with --config"))?;
-    let mut source = ConfigSource { config, set: arguments.set.clone() };
+    let mut source = arguments.source.clone();
     for (key, value) in [("log.level", &arguments.log_level), ("log.format", &arguments.log_format)]
     {
         source.set.extend(value.iter().map(|value| (key.to_owned(), value.clone())));
     }
-    let config = Config::load(&source.config, &Overrides::from_process(source.set))?;
+    let config = source.load()?;
     skep_heap::keep_at_most(config.memory.kept_bytes())
         .map_err(|error| CliError::failed(format!("cannot start the heap's thread: {error}")))?;
     crate::telemetry::log_queue::start()

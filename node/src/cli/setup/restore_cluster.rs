@@ -16,7 +16,8 @@ use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, block_on, output};
 
 const AFTER_HELP: &str = "\
-Use this only if `skep recover` finds no replica. All changes since the backup are lost.
+All changes since the backup are lost, so after a lost quorum, try `skep recover` first. This
+command also encrypts a cluster, changes its key, or makes a copy for a drill.
 
 Onto empty nodes, from an off-site backup:
   1. On one node, run this command with --from TARGET --sheet FILE --yes instead of `skep init`.
@@ -35,9 +36,9 @@ Beside surviving disks, from the metadata in DIR:
 
 Examples:
   skep restore-cluster --from s3://backups/skep --sheet sheet.txt --yes --config skep.toml
-  skep restore-cluster /mnt/backup --prepare --config /etc/skep/skep.toml
-  skep restore-cluster /mnt/backup --config /etc/skep/skep.toml
-  skep restore-cluster /mnt/backup --yes --config /etc/skep/skep.toml";
+  skep restore-cluster /mnt/backup --prepare
+  skep restore-cluster /mnt/backup
+  skep restore-cluster /mnt/backup --yes";
 
 /// Rebuilds a cluster from an off-site backup, or from its disks and a backup of its metadata.
 #[derive(Debug, Args)]

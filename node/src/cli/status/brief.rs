@@ -15,16 +15,22 @@ const SCREEN_COLUMNS: usize = 80;
 /// The rows that the other lines and a prompt leave of a screen of 24.
 const CAUSE_ROWS_MAX: usize = 13;
 
-/// Returns the lines to print.
-pub(super) fn lines(status: &Value, now_seconds: u64) -> Vec<String> {
+/// Returns the verdict and its causes, with an empty line after them.
+pub(super) fn verdict_lines(status: &Value, now_seconds: u64) -> Vec<String> {
     let verdict = StatusVerdict::of(status, now_seconds);
     let nodes = rows(status, "nodes");
     let up = nodes.iter().filter(|node| node["alive"] == true).count();
     let state = verdict.state().0.to_uppercase();
     let mut lines = vec![format!("{state}: {up} of {} nodes up", nodes.len())];
     lines.extend(cause_lines(&verdict.faults()));
+    lines.push(String::new());
+    lines
+}
+
+/// Returns the lines to print.
+pub(super) fn lines(status: &Value, now_seconds: u64) -> Vec<String> {
+    let mut lines = verdict_lines(status, now_seconds);
     lines.extend([
-        String::new(),
         room(status),
         redundancy(&StatusRow(status)),
         can_fail(&StatusRow(&status["can_fail"])) + data_folder_exception(status),
@@ -67,8 +73,20 @@ pub(super) fn room(status: &Value) -> String {
     format!("room: {usable} of files still fit, of {}{limit}", room.bytes("capacity_bytes"))
 }
 
+/// Rates the redundancy. A pool without parity has none, even when all its shards are there.
+pub(super) fn redundancy_word(status: &Value) -> &'static str {
+    let pools = rows(status, "pools");
+    let bare = pools.iter().filter(|pool| StatusRow(pool).text("code").ends_with("+0")).count();
+    match (status["full_redundancy"] == true, bare) {
+        (_, 1..) if bare == pools.len() => "none",
+        (false, _) => "reduced",
+        (true, 0) => "full",
+        (true, _) => "none in some pools",
+    }
+}
+
 fn redundancy(whole: &StatusRow<'_>) -> String {
-    let state = if whole.flag("full_redundancy") { "full" } else { "reduced" };
+    let state = redundancy_word(whole.0);
     match whole.number("repair_queue") {
         chunks if chunks == 0 || whole.flag("settled") => format!("redundancy: {state}"),
         chunks => format!("redundancy: {state}; chunks to repair or move: {chunks}"),
@@ -121,6 +139,16 @@ mod tests {
             "last good off-site backup: 5 hours ago; no schedule",
         ];
         assert_eq!(lines(&with_a_dead_node(), 100 + 5 * 3_600), expected);
+    }
+
+    #[test]
+    fn a_pool_without_parity_has_no_redundancy() {
+        let word = |codes: &[&str]| {
+            let pools: Vec<_> = codes.iter().map(|code| json!({"code": code})).collect();
+            redundancy_word(&json!({"full_redundancy": true, "pools": pools}))
+        };
+        let words = [word(&["1+0"]), word(&["2+1", "1+0"]), word(&["20+10"])];
+        assert_eq!(words, ["none", "none in some pools", "full"]);
     }
 
     #[test]

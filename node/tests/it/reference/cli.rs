@@ -11,8 +11,6 @@ use super::{check, code_list, table};
 
 /// The number of commands from which a flag with the same meaning is explained at the top.
 const SHARED_USES_MIN: usize = 5;
-/// The page says once that its examples leave this out.
-const EXAMPLE_CONFIG: &str = " --config /etc/skep/skep.toml";
 
 /// An argument as the page shows it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -99,7 +97,7 @@ fn section(command: &Command, implied: &[Argument], explained: &mut Vec<Argument
 
 fn after_help(command: &Command) -> String {
     let block = command.get_after_help().map(|text| format!("\n```text\n{text}\n```\n"));
-    block.unwrap_or_default().replace(EXAMPLE_CONFIG, "")
+    block.unwrap_or_default()
 }
 
 /// Formats a Markdown list. The result is empty if there are no arguments.
