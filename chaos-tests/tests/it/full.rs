@@ -131,7 +131,7 @@ async fn a_full_disk_keeps_the_history_until_it_is_purged() {
     assert!(!has_purged(&cluster), "nobody has asked for it");
     assert!(client.get(&past).await.unwrap().is_some());
     let warnings = cluster.status(0).unwrap()["warnings"].to_string();
-    assert!(warnings.contains("20.00 MiB; `skep purge --yes`"), "{warnings}");
+    assert!(warnings.contains("20.00 MiB; if nobody needs them back, `skep purge`"), "{warnings}");
     cluster.skep(0, &["purge", "--yes"]).into_stdout().unwrap();
     wait_for("room for a file", Duration::from_secs(120), async || {
         match oracle.put(&client, "/common-files/new", FILE_BYTES).await {
