@@ -80,6 +80,7 @@ calls! {
     super::page::item_path => item_path;
     super::page::merge => check_merge merge_version;
     super::page::organisation => get_organisation put_organisation;
+    super::page::restore => preview_restore follow_item;
     super::page::selection => download;
     super::page::signed => sign content;
     super::page::text => read encode;

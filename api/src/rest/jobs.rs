@@ -16,9 +16,9 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::limits;
 use crate::request::account::run_blocking;
-use crate::service::history::restore::RestorePoint;
+use crate::service::history::restore::{RestorePoint, in_place};
 use crate::service::jobs::{
-    TransferParameters, TransferSources, has_ended, job_name, parse_job_name,
+    TransferParameters, TransferSources, bin_job, has_ended, job_name, parse_job_name,
 };
 use crate::service::paths::place::Place;
 
@@ -36,7 +36,8 @@ pub(crate) mod scheduler;
             "JobName" = String,
             Path,
             description = "copy or move, with JsonParameters {nodes, target, targetParent} and \
-                optional nodeIds and targetFolderId; or restore-instant, with {node, at} and \
+                optional nodeIds and targetFolderId; restore-instant, with {node, at} and \
+                optional target and intoShares; or restore-recycled, with {nodes, nodeIds} and \
                 optional intoShares"
         )
     ),
@@ -53,6 +54,10 @@ pub(crate) async fn start(Path(name): Path<String>, request: RestRequest) -> Res
     if name == "restore-instant" {
         return restore(&caller, &message.json_parameters).await;
     }
+    if name == "restore-recycled" {
+        let job = bin_job::queue(&caller, &message.json_parameters).await?;
+        return Ok(answer(StartJobResponse { job_uuid: job_name(&job) }));
+    }
     let parameters = TransferParameters::from_json(&message.json_parameters)?;
     check_selects_no_version(&message.json_parameters)?;
     if parameters.nodes.len() > limits::PATHS_PER_REQUEST {
@@ -65,7 +70,10 @@ pub(crate) async fn start(Path(name): Path<String>, request: RestRequest) -> Res
         other => {
             return Err(Failure::new(
                 ErrorCode::Unsupported,
-                format!("JobName: unknown job {other}; use copy, move or restore-instant"),
+                format!(
+                    "JobName: unknown job {other}; use copy, move, restore-instant or \
+                     restore-recycled"
+                ),
             )
             .into());
         }
@@ -106,6 +114,8 @@ fn check_selects_no_version(parameters: &str) -> Result<(), Failure> {
 struct RestoreJobRequest {
     node: String,
     at: String,
+    /// The present place of the node, as a preview has named it.
+    target: Option<String>,
     #[serde(default, rename = "intoShares")]
     into_shares: bool,
 }
@@ -121,7 +131,10 @@ async fn restore(caller: &Caller, parameters: &str) -> RestResult {
     let at = crate::service::paths::instant::parse(&request.at)?;
     let proof = caller.at::<WriteTree>(&request.node.parse()?)?;
     let point = RestorePoint { at, into_shares: request.into_shares };
-    let job = caller.service().queue_restore(proof, point, caller.context()).await?;
+    let job = match request.target.filter(|target| *target != request.node) {
+        Some(target) => in_place::queue(caller, proof, &target.parse()?, point).await?,
+        None => caller.service().queue_restore(proof, None, point, caller.context()).await?,
+    };
     Ok(answer(StartJobResponse { job_uuid: job_name(&job) }))
 }
 

@@ -189,6 +189,9 @@ pub(crate) struct DeleteNodesResponse {
 pub(crate) struct RestoreNodesRequest {
     /// The nodes to restore, by their paths in the recycle bin.
     pub nodes: Vec<SentNode>,
+    /// For a node whose moved folder could give it new readers: true lets it follow that folder,
+    /// and false refuses the restore. Without this field, it returns to its old path.
+    pub into_shares: Option<bool>,
 }
 
 /// The response to a restore request.

@@ -21,6 +21,7 @@ pub(crate) mod exposure;
 pub(crate) mod item_path;
 pub(crate) mod merge;
 pub(crate) mod organisation;
+pub(crate) mod restore;
 pub(crate) mod selection;
 pub(crate) mod signed;
 pub(crate) mod text;

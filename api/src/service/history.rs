@@ -13,3 +13,4 @@ pub mod recycle;
 pub mod restore;
 mod stand_in;
 pub mod versions;
+pub(crate) mod whereabouts;

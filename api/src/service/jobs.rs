@@ -31,6 +31,7 @@ use crate::service::people::identity::record_id;
 use crate::service::scan_turns::ScanKind;
 
 mod backlog;
+pub(crate) mod bin_job;
 mod claimed_job;
 pub(in crate::service) mod homes;
 mod leases;
@@ -227,7 +228,7 @@ impl Service {
     }
 
     /// Queues a restore of a file or folder to the stamp `at`. The job rechecks the rights when it
-    /// runs.
+    /// runs. `former` is the path that the entry had then, if it is another one.
     ///
     /// # Errors
     /// [`ErrorCode::BadRequest`] for an instant in the future; [`ErrorCode::Unavailable`],
@@ -235,6 +236,7 @@ impl Service {
     pub async fn queue_restore(
         &self,
         proof: Authorized<WriteTree, Place>,
+        former: Option<String>,
         RestorePoint { at, into_shares }: RestorePoint,
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
@@ -243,6 +245,7 @@ impl Service {
         let label = format!("Restoring {path} to {}", crate::service::paths::instant::show(at));
         let parameters = RestoreParameters {
             node: path,
+            former,
             at,
             into_shares,
             home_of: None,

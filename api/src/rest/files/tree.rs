@@ -358,8 +358,8 @@ fn after_items(failure: Failure, note: &str, done: usize) -> Failure {
     Failure { detail, items_done: u32::try_from(done).unwrap_or(u32::MAX), ..failure }
 }
 
-/// Moves nodes from the recycle bin back to their original paths. The change is visible before the
-/// response is sent.
+/// Moves nodes from the recycle bin back to their folders, even if those have been renamed or
+/// moved. The change is visible before the response is sent.
 #[utoipa::path(
     post,
     path = "/a/tree/restore",
@@ -386,8 +386,11 @@ pub(crate) async fn restore(request: RestRequest) -> RestResult {
                 return Ok((proof.subject().clone(), entry));
             }
             let find = |path| caller.place(path).ok();
-            let from = caller.service().find_recycled(proof, &sent.uuid, find, &context).await?;
-            let to = caller.at::<WriteTree>(&from.original_path)?;
+            let from = caller
+                .service()
+                .find_recycled(proof, &sent.uuid, message.into_shares, find, &context)
+                .await?;
+            let to = caller.at::<WriteTree>(&from.destination)?;
             let place = to.subject().clone();
             Ok((place, caller.service().restore_recycled(from, to, &context.in_one_step()).await?))
         };

@@ -50,7 +50,7 @@ pub(crate) struct BinItem {
     pub(crate) is_folder: bool,
     pub(crate) size: u64,
     pub(crate) etag: String,
-    /// The path to which a restore takes it. Empty if that is not known.
+    /// The path from which it was deleted. Empty if that is not known.
     pub(crate) deleted_from: String,
     /// The time in Unix seconds.
     pub(crate) deleted_at: u64,

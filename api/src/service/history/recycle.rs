@@ -1,7 +1,9 @@
 //! Restores entries from the recycle bin.
 //!
-//! Invariant: an entry returns to the folder that holds its bin, or to one below it. The slug in
-//! its note is not trusted, because it may name another workspace by now.
+//! Invariant: an entry returns below the root of the workspace that shows its bin. The slug in its
+//! note is not trusted, because it may name another workspace by now.
+
+mod moved_folder;
 
 use bytes::Bytes;
 use skep_metadata::state::{lineage, rights};
@@ -69,21 +71,28 @@ pub(crate) fn bin_root(place: &Place) -> Option<EntryPath> {
 pub struct RecycledEntry {
     proof: Authorized<WriteTree, Place>,
     entry: Bytes,
-    /// The path from which the entry was deleted.
-    pub original_path: UserPath,
+    /// The path from which the entry was deleted, or that path in its folder's new place.
+    pub destination: UserPath,
+    /// True if its folder's new place could give it new readers.
+    pub(crate) needs_consent: bool,
+    /// The ids of the folders above the destination, if that is a new place.
+    parents: Option<Vec<Bytes>>,
 }
 
 impl Service {
     /// Looks up a recycled entry. Unless `expected_id` is empty, the entry must have that id.
-    /// `find` resolves one of the caller's paths.
+    /// `find` resolves one of the caller's paths. `into_shares` tells whether the entry may follow
+    /// its folder to new readers. If it is absent, such an entry returns to its old path.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`]; [`ErrorCode::BadRequest`] if the entry is not in a recycle bin, or
-    /// is inside a recycled folder; [`ErrorCode::PreconditionFailed`] if it has another id.
+    /// is inside a recycled folder; [`ErrorCode::PreconditionFailed`] if it has another id;
+    /// [`ErrorCode::IntoShares`].
     pub async fn find_recycled(
         &self,
         mut proof: Authorized<WriteTree, Place>,
         expected_id: &str,
+        into_shares: Option<bool>,
         find: impl FnOnce(UserPath) -> Option<Place>,
         context: &RequestContext,
     ) -> Result<RecycledEntry, Failure> {
@@ -115,7 +124,7 @@ impl Service {
             );
             Failure::new(ErrorCode::BadRequest, why)
         })?;
-        let original_path = match inner {
+        let destination = match inner {
             Some(way) => {
                 let below: UserPath =
                     note.split_once('/').map_or("", |(_, below)| below).parse()?;
@@ -123,10 +132,18 @@ impl Service {
             }
             None => path_of_note(proof.subject(), &note, find)?,
         };
-        Ok(RecycledEntry { proof, entry: entry.entry, original_path })
+        let mut recycled = RecycledEntry {
+            proof,
+            entry: entry.entry,
+            destination,
+            needs_consent: false,
+            parents: None,
+        };
+        Box::pin(moved_folder::follow(self, &mut recycled, into_shares, context)).await?;
+        Ok(recycled)
     }
 
-    /// Moves an entry from the recycle bin to its original path and creates missing parents, in one
+    /// Moves an entry from the recycle bin to its destination and creates missing parents, in one
     /// command. A folder replaces the one that an earlier restore has created in its place.
     ///
     /// # Errors
@@ -139,7 +156,7 @@ impl Service {
         to: Authorized<WriteTree, Place>,
         context: &RequestContext,
     ) -> Result<Entry, Failure> {
-        let RecycledEntry { proof: mut from, entry, .. } = recycled;
+        let RecycledEntry { proof: mut from, entry, parents, .. } = recycled;
         let (bin, place) = (from.subject().clone(), to.subject().clone());
         if bin.datasource() != place.datasource() {
             let why = format!(
@@ -150,7 +167,10 @@ impl Service {
             return Err(Failure::new(ErrorCode::AcrossDatasources, why));
         }
         check_move(&bin, &place)?;
-        let former = self.former_parents(&mut from, &entry, &place, context).await?;
+        let former = match parents {
+            Some(parents) => parents,
+            None => self.former_parents(&mut from, &entry, &place, context).await?,
+        };
         let parents = self.check_parents(&place, &former, context).await?;
         let restore = MoveEntry {
             from: Some(bin.entry()),

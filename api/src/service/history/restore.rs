@@ -13,12 +13,13 @@ mod consent;
 mod former_bucket;
 pub(in crate::service) mod former_home;
 pub(in crate::service) mod headway;
+pub(crate) mod in_place;
 mod leavers_locks;
 pub mod operator;
 mod plan;
 
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{Command, RestorePlan, TreeBatch, tree_command};
+use skep_metadata::wire::meta::v1::{Command, EntryPath, RestorePlan, TreeBatch, tree_command};
 use skep_placement::ids::RecordId;
 use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
@@ -71,6 +72,8 @@ pub(in crate::service) struct RestoreSettings {
     /// The place as it is named now, if the proof names a home by its id. Its root bounds the
     /// restore, and has the recycle bin.
     present: Option<Box<Place>>,
+    /// The path that the entry had at the instant, if it is restored at another one.
+    pub(in crate::service) former_path: Option<EntryPath>,
     /// The latest plan, without its steps.
     pub(in crate::service) plan: RestorePlan,
     /// The stamp at which a restore in several steps began, or 0. Later changes are kept.
@@ -95,6 +98,7 @@ impl RestoreSettings {
             shared_at: at,
             dry_run: false,
             present: None,
+            former_path: None,
             plan: RestorePlan::default(),
             began_at: 0,
             in_steps: false,

@@ -44,8 +44,8 @@ impl JobKind {
     }
 
     pub(crate) fn of(job: &JobRecord) -> Option<Self> {
-        if job.name == UNDO.name {
-            return Some(UNDO.kind);
+        if let Some(named) = [UNDO, FROM_BIN].iter().find(|it| it.name == job.name) {
+            return Some(named.kind);
         }
         [Self::Copy, Self::Move, Self::Delete, Self::Recycled, Self::Restore, Self::Resync]
             .into_iter()
@@ -61,6 +61,8 @@ pub(super) struct NamedKind {
 }
 
 pub(super) const UNDO: NamedKind = NamedKind { kind: JobKind::Restore, name: "undo" };
+pub(super) const FROM_BIN: NamedKind =
+    NamedKind { kind: JobKind::Restore, name: "restore-recycled" };
 
 impl From<JobKind> for NamedKind {
     fn from(kind: JobKind) -> Self {
@@ -157,6 +159,9 @@ impl TransferParameters {
 pub struct RestoreParameters {
     /// The path to restore.
     pub node: String,
+    /// The path that its entry had at that time, if it is another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) former: Option<String>,
     /// The stamp to restore it to.
     pub at: u64,
     /// Allows contents to enter cells and links that were created after `at`.

@@ -30,8 +30,9 @@ use crate::service::paths::place::Place;
 
 /// Authorizes the restore with the rights of the job's user, or as the operator's.
 async fn prepare(running: &ClaimedJob) -> Result<PreparedRestore, Failure> {
-    let RestoreParameters { node, at, into_shares, home_of, by_operator, .. } =
-        RestoreParameters::from_json(&running.job.parameters_json)?;
+    let RestoreParameters {
+        node, former: former_path, at, into_shares, home_of, by_operator, ..
+    } = RestoreParameters::from_json(&running.job.parameters_json)?;
     let point = RestorePoint { at, into_shares };
     let view = running.service().metadata().system(running.context().deadline()).await?;
     if let Some(user) = home_of {
@@ -47,8 +48,11 @@ async fn prepare(running: &ClaimedJob) -> Result<PreparedRestore, Failure> {
     }
     let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
     let place = Place::find(&view, &who, node.parse()?)?;
-    let proof = Authorized::decide(&view, who, place)?;
-    Ok(PreparedRestore { proof, settings: RestoreSettings::new(point) })
+    let mut settings = RestoreSettings::new(point);
+    if let Some(path) = former_path {
+        settings.former_path = Some(Place::find(&view, &who, path.parse()?)?.entry());
+    }
+    Ok(PreparedRestore { proof: Authorized::decide(&view, who, place)?, settings })
 }
 
 /// Runs or resumes the restore.

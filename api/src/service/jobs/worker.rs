@@ -281,6 +281,9 @@ async fn steps(running: &ClaimedJob, position_is_good: bool) -> Result<(), Failu
         // These took effect before the job was created and must not be repeated.
         Some(JobKind::Delete | JobKind::Recycled | JobKind::Resync) => Ok(()),
         Some(JobKind::Restore) if is_undo(&running.job) => running.undo().await,
+        Some(JobKind::Restore) if running.job.name == super::record::FROM_BIN.name => {
+            super::bin_job::run(running).await
+        }
         Some(JobKind::Restore) => restore_job::run(running).await,
         None => Err(Failure::new(
             ErrorCode::Unsupported,

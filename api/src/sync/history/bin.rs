@@ -48,8 +48,9 @@ pub(super) async fn serve(
         HistoryCall::Restore => {
             let expected = if inside.is_empty() { item.uuid.as_str() } else { "" };
             let find = |path| caller.place(path).ok();
-            let from = service.find_recycled(caller.at(&path)?, expected, find, context).await?;
-            let to = caller.at::<WriteTree>(&from.original_path)?;
+            let from =
+                service.find_recycled(caller.at(&path)?, expected, None, find, context).await?;
+            let to = caller.at::<WriteTree>(&from.destination)?;
             service.restore_recycled(from, to, &context.in_one_step()).await?;
             Ok(StatusCode::CREATED.into_response())
         }

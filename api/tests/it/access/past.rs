@@ -9,6 +9,7 @@ mod heirs;
 mod hidden_versions;
 mod lasting;
 mod lineage;
+mod moved_folders;
 mod named_like_bins;
 mod recreated;
 mod returning;

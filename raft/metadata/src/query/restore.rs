@@ -36,7 +36,8 @@ pub(super) fn plan(sight: &Sight<'_>, query: &RestoreQuery) -> Result<Found, Sta
     let is_exact = Level::of(state)? >= Level::THREE;
     let respelled = if is_exact { with_exact_path(sight, query)? } else { None };
     let query = respelled.as_ref().unwrap_or(query);
-    let (was, trail) = match past::look_up(sight, query.path.as_ref(), query.at)? {
+    let past_path = query.former_path.as_ref().or(query.path.as_ref());
+    let (was, trail) = match past::look_up(sight, past_path, query.at)? {
         Ok(found) => found,
         Err(absence) => return Ok(Found::Absence(absence)),
     };
@@ -50,6 +51,12 @@ pub(super) fn plan(sight: &Sight<'_>, query: &RestoreQuery) -> Result<Found, Sta
         Lookup::NoBase => return Ok(absent(0)),
         Lookup::NotAFolder { at } => return Ok(Found::Absence(not_a_folder(at + 1))),
     };
+    let former_name = was.place.as_ref().map(|(_, name)| name.clone());
+    let was = match query.former_path {
+        Some(_) => relocated(was, (base.entry, names), &chain, is.as_ref()),
+        None => Some(was),
+    };
+    let Some(was) = was else { return Ok(absent(0)) };
     let mut planner = RestorePlanner {
         sight: *sight,
         query,
@@ -68,7 +75,33 @@ pub(super) fn plan(sight: &Sight<'_>, query: &RestoreQuery) -> Result<Found, Sta
     while let Some(folder) = planner.open.pop() {
         planner.compare(&folder)?;
     }
+    if query.former_path.is_some() && planner.plan.total != 0 {
+        planner.readers.note_new_path(former_name.zip(names.last().cloned()));
+    }
     planner.finish().map(Found::Restore)
+}
+
+/// Puts an entry of the past at the path `names`, to which the folders of `chain` lead as far as
+/// they exist. Returns `None` unless the entry is there, or that is its old place in a moved folder.
+fn relocated(
+    was: Located,
+    (base, names): (EntryId, &[String]),
+    chain: &[EntryId],
+    is: Option<&Located>,
+) -> Option<Located> {
+    let mut above: Vec<EntryId> = chain.iter().copied().skip_while(|it| *it != base).collect();
+    let mut name = &was.place.as_ref()?.1;
+    if let Some(is) = is.filter(|is| is.entry == was.entry) {
+        name = &is.place.as_ref()?.1;
+    } else {
+        let depth_then = |folder: &EntryId| was.chain.iter().position(|it| it == folder);
+        let (now, then) =
+            above.iter().enumerate().rev().find_map(|(now, it)| Some((now, depth_then(it)?)))?;
+        above.truncate(now);
+        above.extend(was.chain.iter().skip(then));
+    }
+    let place = Some((*above.last()?, name.clone()));
+    (above.len() == names.len()).then_some(Located { place, chain: above, ..was })
 }
 
 /// Takes a path byte for byte if it existed so. Its composed form may now name another entry.

@@ -211,7 +211,7 @@ impl RestoreCall<'_> {
             let place = restore.proof.subject();
             home_past::queue_restore(self.service, &self.proof, place, point, &context).await?
         } else {
-            record_id(&self.service.queue_restore(restore.proof, point, &context).await?.id)
+            record_id(&self.service.queue_restore(restore.proof, None, point, &context).await?.id)
         };
         Ok(RestoreOutcome { job: Some(job), ..RestoreOutcome::default() })
     }

@@ -115,6 +115,7 @@ impl Service {
             checks_rights: proof.reach().is_some(),
             with_hidden: proof.is_by_administrator(),
             may_split: true,
+            former_path: settings.former_path.clone(),
         });
         let answer = self.query_creating_home(proof, question, context).await?;
         match answer.what {

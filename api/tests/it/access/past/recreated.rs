@@ -115,13 +115,14 @@ async fn a_file_that_a_restore_has_recycled_returns_only_into_its_denied_folder(
     office.play(ana, "MOVE ~/hr/d ~/hr/x/d 201\nPUT ~/hr/x/d/pay.txt secret 201").await;
     office.restore("common-files", &then, "Finished").await;
     let recycled = json!({"Nodes": [{"Path": "common-files/recycle_bin/pay.txt"}]});
-    for (script, status) in [("MOVE ~/hr ~/people 201", 409), ("MOVE ~/people ~/hr 201", 200)] {
+    let renamed = "MOVE ~/recycle_bin/people ~/people 201";
+    for (script, status) in [("MOVE ~/hr ~/people 201\nDELETE ~/people 204", 409), (renamed, 200)] {
         office.play(ana, script).await;
         let answer = node.rest(&ana.token, "POST", "/a/tree/restore", &recycled).await;
         assert_eq!(answer.status, status, "{}", answer.text());
-        office.play(bob, "GET ~/hr/d/pay.txt 404").await;
+        office.play(bob, "GET ~/hr/d/pay.txt 404\nGET ~/people/d/pay.txt 404").await;
     }
-    office.play(ana, "GET ~/hr/d/pay.txt 200").await;
+    office.play(ana, "GET ~/people/d/pay.txt 200").await;
     office.node.stop().await;
 }
 

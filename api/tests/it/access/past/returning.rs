@@ -15,9 +15,11 @@ impl Office {
         run(&self.node, &self.ana.token, "copy", &wanted).await
     }
 
-    /// Tries all four ways of bringing back the deleted `w/d/pay.txt`, and expects one refusal.
-    async fn refuses_every_return(&self, at: &str, why: &str) {
+    /// Tries all four ways of bringing back the deleted `w/d/pay.txt`, and expects one refusal. Its
+    /// folder is deleted from `moved` first, because a restore from the bin would follow it.
+    async fn refuses_every_return(&self, moved: &str, at: &str, why: &str) {
         let (Self { node, ana, .. }, path) = (self, "common-files/w/d/pay.txt");
+        self.play(ana, &format!("DELETE ~/{moved} 204")).await;
         let recycled = json!({"Nodes": [{"Path": "common-files/recycle_bin/pay.txt"}]});
         let past = format!("common-files@{at}/w/d/pay.txt");
         let answers = [
@@ -55,7 +57,7 @@ async fn nothing_returns_into_the_namesake_of_a_denied_folder() {
     let then = now();
     office.play(ana, "DELETE ~/w/d/pay.txt 204\nMOVE ~/w ~/people 201").await;
     office.play(bob, "MKCOL ~/w 201\nMKCOL ~/w/d 201").await;
-    office.refuses_every_return(&then, "with restricted access has been replaced").await;
+    office.refuses_every_return("people", &then, "with restricted access has been replaced").await;
     office.node.stop().await;
 }
 
@@ -66,7 +68,7 @@ async fn nothing_returns_into_a_shared_namesake() {
     node.create_link(&ana.token, "common-files/open", &["Download"]).await;
     let then = now();
     office.play(ana, "DELETE ~/w/d/pay.txt 204\nMOVE ~/w ~/old 201\nMOVE ~/open ~/w 201").await;
-    office.refuses_every_return(&then, "a shared file or folder has taken the name").await;
+    office.refuses_every_return("old", &then, "a shared file or folder has taken the name").await;
     office.node.stop().await;
 }
 

@@ -122,6 +122,13 @@ impl ReaderChanges {
         Ok(())
     }
 
+    /// Notes that the past returns under another path, with the entry's old and new names.
+    pub(super) fn note_new_path(&mut self, names: Option<(String, String)>) {
+        self.changes_paths = true;
+        let changed = names.filter(|(last, restored)| last != restored);
+        self.renamed.extend(changed.map(|(last, restored)| RestoredName { last, restored }));
+    }
+
     pub(super) fn put_into(self, plan: RestorePlan) -> RestorePlan {
         let [receivers, left, entered] = [self.receivers, self.left, self.entered]
             .map(|ids| ids.into_iter().map(bytes_of).collect::<Vec<_>>());
