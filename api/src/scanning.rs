@@ -3,7 +3,8 @@
 //!
 //! Invariants:
 //! - Only the scanner's explicit OK after the last byte of every piece makes a content clean.
-//! - A fault of the scanner is never stored as a verdict.
+//! - A fault of the scanner is never stored as a verdict. A content on which a working scanner
+//!   fails twice is withheld.
 
 pub(crate) mod administration;
 mod clamd;
@@ -13,10 +14,13 @@ mod worker;
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use futures_util::future::BoxFuture;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     Actor, ContentCommand, ContentQuery, NewVerdict, PutVerdicts, ScanTarget, ScannerSettings,
     Verdict, VerdictKind, answer, command, content_command, query,
@@ -30,6 +34,7 @@ use tokio::time::{Instant, timeout};
 
 use self::clamd::ScanFault;
 use crate::request::read_ids;
+use crate::service::activity::findings::tell_administrators;
 use crate::service::jobs::worker::cluster_context;
 use crate::service::people::identity::record_id;
 use crate::service::{Service, command_of};
@@ -44,7 +49,7 @@ impl ContentScanner for Service {
     ) -> BoxFuture<'a, Result<Verdict, Failure>> {
         match wait {
             _ if !pieces::is_large(settings, target.size) => {
-                Box::pin(judge_small(self, settings, datasource, target))
+                Box::pin(judge_small(self, settings, datasource, target, wait))
             }
             ScanWait::Briefly => Box::pin(judge_in_background(self, settings, datasource, target)),
             ScanWait::ToTheEnd => Box::pin(judge_large(self, settings, datasource, target)),
@@ -56,24 +61,47 @@ impl ContentScanner for Service {
     }
 }
 
+/// Scans a content of one piece. The scan goes on when its reader has left.
 async fn judge_small(
     service: &Service,
     settings: &ScannerSettings,
     datasource: DatasourceId,
     target: ScanTarget,
+    wait: ScanWait,
 ) -> Result<Verdict, Failure> {
     let scans = service.scans();
+    let patience = match wait {
+        ScanWait::Briefly => limits::scan_time(target.size),
+        ScanWait::ToTheEnd => Duration::MAX,
+    };
     let lock = scans.lock_of(datasource, target.content);
-    let waiting = timeout(limits::TURN_WAIT + limits::scan_time(target.size), lock.acquire());
-    let _alone = waiting.await.map_err(|_elapsed| not_scanned())?;
+    let waiting = timeout(patience, lock.acquire_owned());
+    let alone = waiting.await.map_err(|_elapsed| still_scanning())?;
     if let Some(verdict) = valid_verdict(service, settings, datasource, &target).await? {
         return Ok(verdict);
     }
-    let turn = timeout(limits::TURN_WAIT, scans.turns.acquire()).await;
+    let turn = timeout(limits::TURN_WAIT, Arc::clone(&scans.turns).acquire_owned()).await;
     let turn = turn.map_err(|_elapsed| not_scanned())?;
-    let verdict = scan(service, settings, datasource, &target).await?;
-    drop(turn);
-    Ok(keep(service, datasource, target, verdict).await)
+    let own_service = service.clone();
+    let settings = settings.clone();
+    let judged = detached(service, async move {
+        let _alone = alone;
+        let verdict = scan(&own_service, &settings, datasource, &target).await?;
+        drop(turn);
+        Ok(keep(&own_service, datasource, target, verdict).await)
+    });
+    timeout(patience, judged).await.unwrap_or_else(|_elapsed| Err(still_scanning()))
+}
+
+async fn detached(
+    service: &Service,
+    judge: impl Future<Output = Result<Verdict, Failure>> + Send + 'static,
+) -> Result<Verdict, Failure> {
+    let (sender, verdict) = oneshot::channel();
+    service.scans().detach(async move {
+        let _reader_may_have_left = sender.send(judge.await);
+    });
+    verdict.await.unwrap_or_else(|_not_run| Err(not_scanned()))
 }
 
 /// Waits for as long as the pieces take. Each has a time limit of its own.
@@ -98,15 +126,16 @@ async fn judge_in_background(
     let lock = service.scans().lock_of(datasource, target.content);
     let judged = async {
         let alone = lock.acquire_owned().await;
-        let (sender, verdict) = oneshot::channel();
+        if !service.scans().has_room() {
+            return Err(not_scanned());
+        }
         let own_service = service.clone();
         let settings = settings.clone();
-        service.scans().detach(async move {
+        let scanned = async move {
             let _alone = alone;
-            let scanned = scan_large(&own_service, &settings, datasource, target).await;
-            let _reader_may_have_left = sender.send(scanned);
-        });
-        verdict.await.unwrap_or_else(|_not_run| Err(not_scanned()))
+            scan_large(&own_service, &settings, datasource, target).await
+        };
+        detached(service, scanned).await
     };
     timeout(limits::TURN_WAIT, judged).await.unwrap_or_else(|_elapsed| Err(still_scanning()))
 }
@@ -181,7 +210,7 @@ async fn scan(
                 continue;
             }
         }
-        if worst.kind() == VerdictKind::Clean || verdict.kind() == VerdictKind::Infected {
+        if worst.kind() == VerdictKind::Clean || verdict.blocks() {
             worst = verdict;
         }
         if worst.kind() == VerdictKind::Infected {
@@ -219,21 +248,42 @@ async fn scan_piece(
     content: u64,
     piece: Range<u64>,
 ) -> Result<Verdict, Failure> {
-    let round = settings.round;
-    if is_silent(service, &settings.address) {
-        return Err(not_scanned());
-    }
+    let ScannerSettings { address, round, .. } = settings;
+    let can_withhold = service.metadata().level() >= Level::FIVE;
     let length = piece.end - piece.start;
-    let wanted = ContentQuery { content, offset: piece.start, length, ..ContentQuery::default() };
-    let bytes = service.read_as_cluster(datasource, wanted).await?;
-    match clamd::scan(&settings.address, bytes, limits::scan_time(length)).await {
-        Ok(verdict) => Ok(Verdict { round, ..verdict }),
-        Err(ScanFault::Unreadable(error)) => Err(error.into()),
-        Err(fault) => {
-            note_fault(service, &settings.address, Some(&fault));
-            Err(not_scanned())
+    let mut has_failed = false;
+    let mut verdict = loop {
+        if is_silent(service, address) {
+            return Err(not_scanned());
         }
+        let offset = piece.start;
+        let wanted = ContentQuery { content, offset, length, ..ContentQuery::default() };
+        let bytes = service.read_as_cluster(datasource, wanted).await?;
+        let fault = match clamd::scan(address, bytes, limits::scan_time(length)).await {
+            Ok(verdict) => break verdict,
+            Err(ScanFault::Unreadable(error)) => return Err(error.into()),
+            Err(ScanFault::Unfinished(reason)) if can_withhold => match clamd::probe(address).await
+            {
+                Ok(_version) if has_failed => {
+                    let kind = VerdictKind::Withheld.into();
+                    break Verdict { kind, reason, ..Verdict::default() };
+                }
+                Ok(_version) => {
+                    has_failed = true;
+                    continue;
+                }
+                Err(fault) => fault,
+            },
+            Err(fault) => fault,
+        };
+        note_fault(service, address, Some(&fault));
+        return Err(not_scanned());
+    };
+    // An older release knows only one way to block an encrypted content.
+    if verdict.blocks() && !can_withhold {
+        verdict.set_kind(VerdictKind::Infected);
     }
+    Ok(Verdict { round: *round, ..verdict })
 }
 
 async fn store(
@@ -249,11 +299,21 @@ async fn store(
         }
     }
     drop(view);
+    let is_finding = |new: &&NewVerdict| {
+        new.verdict.as_ref().is_some_and(|verdict| verdict.kind() == VerdictKind::Infected)
+    };
+    let found = put.verdicts.iter().filter(is_finding).flat_map(|new| &new.target);
+    let authors: Vec<Bytes> = found.map(|target| target.author.clone()).collect();
     let context = cluster_context("scan");
     let what = Some(content_command::What::PutVerdicts(put));
     let what = command::What::Content(ContentCommand { what });
     let command = command_of(Actor::default(), 0, what, &context);
-    service.metadata().propose(datasource.into(), command, context.deadline()).await?;
+    let stored = service.metadata().propose(datasource.into(), command, context.deadline()).await?;
+    if stored.done.count > 0
+        && let Err(failure) = Box::pin(tell_administrators(service, &authors)).await
+    {
+        tracing::info!(%failure, "the administrators were not told about an infected file");
+    }
     Ok(())
 }
 
@@ -284,7 +344,7 @@ fn not_scanned() -> Failure {
 }
 
 fn still_scanning() -> Failure {
-    retry_later("this large file is still being scanned for viruses; try again in a moment")
+    retry_later("this file is still being scanned for viruses; try again in a moment")
 }
 
 fn retry_later(why: &str) -> Failure {

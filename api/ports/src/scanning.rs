@@ -47,7 +47,7 @@ pub trait ContentScanner {
 #[derive(Debug)]
 pub struct RunningScans {
     /// Limits the scans that readers wait for.
-    pub turns: Semaphore,
+    pub turns: Arc<Semaphore>,
     /// Limits the scans of large files' pieces.
     pub piece_turns: Semaphore,
     detached: Mutex<JoinSet<()>>,
@@ -60,7 +60,7 @@ pub struct RunningScans {
 impl Default for RunningScans {
     fn default() -> Self {
         Self {
-            turns: Semaphore::new(READERS_SCANS_MAX),
+            turns: Arc::new(Semaphore::new(READERS_SCANS_MAX)),
             piece_turns: Semaphore::new(PIECE_SCANS_MAX),
             detached: Mutex::default(),
             contents: Mutex::default(),
@@ -80,13 +80,18 @@ impl Drop for DetachedScansGuard<'_> {
 }
 
 impl RunningScans {
-    /// Runs a scan apart from its reader's request. It drops the scan if too many are running.
+    /// Returns true if another scan of a large content may be detached.
+    pub fn has_room(&self) -> bool {
+        let mut detached = self.detached.lock().expect("no holder of this lock panics");
+        while detached.try_join_next().is_some() {}
+        detached.len() < DETACHED_SCANS_MAX
+    }
+
+    /// Runs a scan apart from its reader's request. The caller has a turn, or has found room.
     pub fn detach(&self, scan: impl Future<Output = ()> + Send + 'static) {
         let mut detached = self.detached.lock().expect("no holder of this lock panics");
         while detached.try_join_next().is_some() {}
-        if detached.len() < DETACHED_SCANS_MAX {
-            detached.spawn(scan);
-        }
+        detached.spawn(scan);
     }
 
     /// Returns a guard that ends the detached scans.

@@ -63,6 +63,14 @@ pub(crate) async fn response(caller: &Caller, paths: &[UserPath]) -> Result<Resp
     Archive::plan(caller, paths).await?.into_response(DownloadMode::Body).await
 }
 
+/// Fails if an archive of these files and folders would be refused for want of a virus scan.
+pub(crate) async fn check_scanned(caller: &Caller, paths: &[UserPath]) -> Result<(), Failure> {
+    if caller.view().scanner()?.is_some_and(|it| it.enabled) {
+        Archive::plan(caller, paths).await?.try_scanner_briefly().await?;
+    }
+    Ok(())
+}
+
 /// The list of entries of an archive.
 pub(crate) struct Archive {
     service: Service,
@@ -212,9 +220,7 @@ impl Archive {
             return Ok(headers.into_response());
         }
         if self.service.metadata().system_stale().scanner()?.is_some_and(|it| it.enabled) {
-            tokio::time::timeout(TRIAL_WAIT, Box::pin(self.try_scanner()))
-                .await
-                .unwrap_or(Ok(()))?;
+            self.try_scanner_briefly().await?;
             self.context = self.context.continued();
         }
         if let Some((proof, _)) = self.selected.first() {
@@ -233,6 +239,10 @@ impl Archive {
             }
         });
         Ok((headers, Body::from_stream(pieces)).into_response())
+    }
+
+    async fn try_scanner_briefly(&mut self) -> Result<(), Failure> {
+        tokio::time::timeout(TRIAL_WAIT, Box::pin(self.try_scanner())).await.unwrap_or(Ok(()))
     }
 
     /// Fails if the first files need a scanner that is down. Later, the archive can only break off.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use skep_ports::error_code::Failure;
+use skep_ports::error_code::{Failure, ScanRefusal};
 use utoipa::ToSchema;
 
 /// The body of an error response.
@@ -20,7 +20,8 @@ pub(crate) struct RestError {
     /// The service that reports the error. Always `skep`.
     pub source: String,
     /// Additional fields. `code` is the machine-readable name of the error. `done` counts the
-    /// request's items that were carried out before it, if there are any.
+    /// request's items that were carried out before it, if there are any. `scan` is `pending` if a
+    /// file waits for the virus scanner.
     pub meta: BTreeMap<String, String>,
 }
 
@@ -29,6 +30,9 @@ impl RestError {
         let mut meta = BTreeMap::from([("code".to_owned(), failure.code.name().to_owned())]);
         if failure.items_done > 0 {
             meta.insert("done".to_owned(), failure.items_done.to_string());
+        }
+        if failure.scan == Some(ScanRefusal::NotScanned) {
+            meta.insert("scan".to_owned(), "pending".to_owned());
         }
         Self {
             code: failure.code.rest_status().as_u16().to_string(),

@@ -4,6 +4,7 @@ use std::net::Ipv6Addr;
 
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
+use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     ClusterCommand, ContentCommand, InfectedContent, ScannerSettings, answer, cluster_command,
@@ -27,7 +28,7 @@ use crate::service::people::identity::record_id;
 pub(crate) struct ScanSettings {
     /// True if files are scanned. Infected ones stay blocked either way.
     enabled: Option<bool>,
-    /// The `HOST:PORT` at which every node reaches `clamd`.
+    /// The `HOST:PORT`, or the path of the Unix socket, at which every node reaches `clamd`.
     address: Option<String>,
     /// The names of the datasources that are not scanned.
     exempt_datasources: Option<Vec<String>>,
@@ -44,8 +45,16 @@ pub(crate) struct ScanSettings {
 #[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default, deny_unknown_fields)]
 pub(crate) struct ScannerTest {
-    /// Its `HOST:PORT`. If empty, it is the saved one.
+    /// Its `HOST:PORT` or the path of its socket. If empty, it is the saved one.
     address: String,
+}
+
+/// The files to scan again.
+#[derive(Debug, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase", default)]
+pub(crate) struct ScanAgain {
+    /// Scans only the files that the status lists. An infected one is unblocked if it is clean now.
+    infected: bool,
 }
 
 /// A scanner that works.
@@ -66,27 +75,29 @@ pub(crate) struct ScanStatus {
     version: String,
     /// The reason why it does not work for this node, or empty.
     error: String,
-    /// The datasources in which the scan of all files has not ended.
+    /// The datasources in which a scan of all files, or of the blocked ones, has not ended.
     scanning_again: Vec<String>,
     /// The datasources that did not answer, or that have more findings than are listed.
     incomplete: Vec<String>,
     /// The infected contents, newest first.
     findings: Vec<ScanFinding>,
+    /// The contents that are blocked because they are encrypted or the scanner fails on them.
+    unscannable: Vec<ScanFinding>,
 }
 
-/// An infected content. Copies and versions may share it.
+/// A blocked content. Copies and versions may share it.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct ScanFinding {
     /// The id by which it is released.
     id: String,
-    /// The scanner's name for what it has found.
+    /// The scanner's name for what it has found, or the reason why it has not finished.
     name: String,
     datasource: String,
     /// The path in that datasource of the file in which it was found, with the login in place of a
     /// home. Empty if that file is deleted, although copies may remain.
     path: String,
-    /// The login of the user who was told about it, or empty.
+    /// The login of its author, or of the owner of the link that it came through, or empty.
     author: String,
     /// The time of the finding, as RFC 3339.
     found_at: String,
@@ -108,9 +119,14 @@ pub(crate) async fn change(caller: &Caller, sent: ScanSettings) -> Result<ScanSe
         bytes_max: sent.max_bytes.unwrap_or(was.bytes_max),
         refuses_unscannable: sent.refuse_unscannable.unwrap_or(was.refuses_unscannable),
         round: was.round,
+        recheck_round: was.recheck_round,
     };
     if wanted.enabled || !wanted.address.is_empty() {
         check_address(&wanted.address)?;
+    }
+    if wanted.address.starts_with('/') && caller.service().metadata().level() < Level::FIVE {
+        let why = "Address: older nodes cannot use a socket; use HOST:PORT, or finish the upgrade";
+        return Err(Failure::new(ErrorCode::BadRequest, why));
     }
     if !(1..=limits::BYTES_MAX_HIGHEST).contains(&wanted.bytes_max) {
         let why = "MaxBytes: use at least 1 byte, and less than 2 GiB";
@@ -141,9 +157,14 @@ pub(crate) async fn test(caller: &Caller, sent: ScannerTest) -> Result<ScannerVe
     Ok(ScannerVersion { version: probe(&address).await? })
 }
 
-/// Starts the scan of all versions of all files, also of those that were never scanned.
-pub(crate) async fn scan_again(caller: &Caller) -> Result<(), Failure> {
-    propose(caller, cluster_command::What::ScanAgain(true)).await
+/// Starts the scan of all versions of all files, or that of the blocked ones. Returns its promise.
+pub(crate) async fn scan_again(caller: &Caller, sent: ScanAgain) -> Result<&'static str, Failure> {
+    let (what, promise) = if sent.infected {
+        (cluster_command::What::RecheckBlocked(true), "the blocked files will be scanned again")
+    } else {
+        (cluster_command::What::ScanAgain(true), "all files will be scanned again")
+    };
+    propose(caller, what).await.map(|()| promise)
 }
 
 pub(crate) async fn release(caller: &Caller, id: &str) -> Result<(), Failure> {
@@ -182,9 +203,14 @@ pub(crate) async fn status(caller: &Caller) -> Result<ScanStatus, Failure> {
         for found in page.contents {
             status.findings.push(finding(view, group, &name, found)?);
         }
+        for found in page.withheld {
+            status.unscannable.push(finding(view, group, &name, found)?);
+        }
         let progress = page.progress.unwrap_or_default();
         let is_walking = progress.round < settings.round || !progress.entry.is_empty();
-        if is_walking && settings.enabled && !settings.exempt.contains(&name) {
+        let is_rechecking =
+            progress.recheck_round < settings.recheck_round || progress.recheck_from != 0;
+        if settings.enabled && (is_rechecking || (is_walking && !settings.exempt.contains(&name))) {
             status.scanning_again.push(name.clone());
         }
         status.incomplete.extend(page.more.then_some(name));
@@ -193,7 +219,9 @@ pub(crate) async fn status(caller: &Caller) -> Result<ScanStatus, Failure> {
         names.sort();
         names.dedup();
     }
-    status.findings.sort_by(|left, right| right.found_at.cmp(&left.found_at));
+    for list in [&mut status.findings, &mut status.unscannable] {
+        list.sort_by(|left, right| right.found_at.cmp(&left.found_at));
+    }
     if settings.enabled {
         match clamd::probe(&settings.address).await {
             Ok(version) => status.version = version,
@@ -260,6 +288,12 @@ async fn probe(address: &str) -> Result<String, Failure> {
 }
 
 fn check_address(address: &str) -> Result<(), Failure> {
+    if address.starts_with('/')
+        && address.len() <= limits::SOCKET_PATH_BYTES_MAX
+        && !address.contains(char::is_control)
+    {
+        return Ok(());
+    }
     let (host, port) = address.rsplit_once(':').unwrap_or_default();
     let is_name = !host.is_empty()
         && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte));
@@ -270,6 +304,7 @@ fn check_address(address: &str) -> Result<(), Failure> {
     {
         return Ok(());
     }
-    let why = "Address: name the scanner as HOST:PORT, such as 127.0.0.1:3310";
+    let why = "Address: name the scanner as HOST:PORT, or by the whole path of its socket, such \
+               as /run/clamav/clamd.ctl";
     Err(Failure::new(ErrorCode::BadRequest, why))
 }

@@ -10,8 +10,9 @@ use futures_util::{TryStreamExt, stream};
 use skep_metadata::wire::meta::v1::{Verdict, VerdictKind};
 use skep_ports::{BodyError, ByteStream};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, UnixStream};
 use tokio::time::{sleep, timeout};
+use tokio_util::either::Either;
 
 use super::limits;
 
@@ -19,6 +20,10 @@ use super::limits;
 pub(super) const TOO_LONG: &str = "it is longer than the scanner's StreamMaxLength";
 /// The reason in the verdict on a file, or a packed member, that is too large for the scanner.
 pub(super) const TOO_LARGE: &str = "Heuristics.Limits.Exceeded.MaxFileSize";
+/// The reason in the verdict on bytes that the scanner has taken without ever answering.
+const UNANSWERED: &str = "the scanner gave no answer";
+
+type Socket = Either<TcpStream, UnixStream>;
 
 /// The reason why a scan has no verdict.
 #[derive(Debug, thiserror::Error)]
@@ -31,6 +36,10 @@ pub(super) enum ScanFault {
     Connection(#[from] io::Error),
     #[error("its answer is not understood: {0:?}")]
     Unexpected(String),
+    /// The scanner has reported an error, or has not answered the last byte. Either it or the
+    /// content may be at fault.
+    #[error("a scan has failed: {0}")]
+    Unfinished(String),
     /// The content cannot be read, which is not the scanner's fault.
     #[error(transparent)]
     Unreadable(#[from] BodyError),
@@ -40,7 +49,9 @@ pub(super) enum ScanFault {
 pub(super) async fn probe(address: &str) -> Result<String, ScanFault> {
     ping(address).await?;
     let text = Box::pin(stream::iter([Ok(Bytes::from_static(b"This is a test of the scanner."))]));
-    let verdict = scan(address, text, limits::scan_time(0) / 3).await?;
+    let time = limits::scan_time(0) / 3;
+    let scanned = timeout(time, scan(address, text, time)).await;
+    let verdict = scanned.unwrap_or(Err(ScanFault::Slow(time)))?;
     if verdict.kind() != VerdictKind::Clean {
         return Err(ScanFault::Unexpected(verdict.reason));
     }
@@ -62,12 +73,40 @@ pub(super) async fn scan(
         }
     };
     tokio::select! {
-        ended = timeout(time, send(address, bytes)) => ended.unwrap_or(Err(ScanFault::Slow(time))),
+        ended = exchange(address, bytes, time) => ended,
         fault = hang => Err(fault),
     }
 }
 
-async fn send(address: &str, mut bytes: ByteStream) -> Result<Verdict, ScanFault> {
+async fn exchange(address: &str, bytes: ByteStream, time: Duration) -> Result<Verdict, ScanFault> {
+    let sent = timeout(time, send(address, bytes)).await;
+    let (socket, written) = sent.unwrap_or(Err(ScanFault::Slow(time)))?;
+    // After an error, the scanner answers and closes while the client still writes.
+    let answer = match timeout(limits::CLAMD_SCAN_TIME + time, read_answer(socket)).await {
+        Ok(Ok(answer)) => answer,
+        Ok(Err(ScanFault::Unexpected(part))) if !part.is_empty() => {
+            return Err(ScanFault::Unexpected(part));
+        }
+        Ok(Err(_)) | Err(_) => {
+            written?;
+            return Err(ScanFault::Unfinished(UNANSWERED.to_owned()));
+        }
+    };
+    let Some(verdict) = verdict_of(&answer) else {
+        return Err(if answer.ends_with(" ERROR") {
+            ScanFault::Unfinished(answer.trim_start_matches("stream: ").to_owned())
+        } else {
+            ScanFault::Unexpected(answer)
+        });
+    };
+    if verdict.kind() == VerdictKind::Clean {
+        written?;
+    }
+    Ok(verdict)
+}
+
+/// Returns the connection, and whether it has taken all bytes.
+async fn send(address: &str, mut bytes: ByteStream) -> Result<(Socket, io::Result<()>), ScanFault> {
     let mut socket = connect(address, b"zINSTREAM\0").await?;
     let mut written = Ok(());
     while written.is_ok()
@@ -81,16 +120,10 @@ async fn send(address: &str, mut bytes: ByteStream) -> Result<Verdict, ScanFault
     if written.is_ok() {
         written = write_piece(&mut socket, &[]).await;
     }
-    // Above its `StreamMaxLength`, the scanner answers and closes while the client still writes.
-    let answer = read_answer(socket).await?;
-    let verdict = verdict_of(&answer).ok_or(ScanFault::Unexpected(answer))?;
-    if verdict.kind() == VerdictKind::Clean {
-        written?;
-    }
-    Ok(verdict)
+    Ok((socket, written))
 }
 
-async fn write_piece(socket: &mut TcpStream, piece: &[u8]) -> io::Result<()> {
+async fn write_piece(socket: &mut Socket, piece: &[u8]) -> io::Result<()> {
     let length = u32::try_from(piece.len()).map_err(io::Error::other)?.to_be_bytes();
     socket.write_all_buf(&mut Buf::chain(length.as_slice(), piece)).await
 }
@@ -105,16 +138,24 @@ async fn ask(address: &str, command: &[u8]) -> Result<String, ScanFault> {
     timeout(limits::ANSWER_WAIT, exchange).await.unwrap_or(Err(ScanFault::Silent))
 }
 
-async fn connect(address: &str, command: &[u8]) -> Result<TcpStream, ScanFault> {
-    let connecting = timeout(limits::ANSWER_WAIT, TcpStream::connect(address));
+async fn connect(address: &str, command: &[u8]) -> Result<Socket, ScanFault> {
+    let connecting = timeout(limits::ANSWER_WAIT, open(address));
     let mut socket = connecting.await.map_err(|_elapsed| ScanFault::Silent)??;
-    socket.set_nodelay(true)?;
     socket.write_all(command).await?;
     Ok(socket)
 }
 
+async fn open(address: &str) -> io::Result<Socket> {
+    if address.starts_with('/') {
+        return UnixStream::connect(address).await.map(Either::Right);
+    }
+    let socket = TcpStream::connect(address).await?;
+    socket.set_nodelay(true)?;
+    Ok(Either::Left(socket))
+}
+
 /// Reads up to the NUL that ends an answer. The result has only printable ASCII.
-async fn read_answer(socket: TcpStream) -> Result<String, ScanFault> {
+async fn read_answer(socket: Socket) -> Result<String, ScanFault> {
     let mut line = Vec::new();
     let mut reader = BufReader::new(socket.take(limits::ANSWER_BYTES_MAX as u64));
     reader.read_until(0, &mut line).await?;
@@ -130,6 +171,7 @@ fn verdict_of(answer: &str) -> Option<Verdict> {
         Some(name) if name.starts_with("Heuristics.Limits.Exceeded") => {
             (VerdictKind::Unscannable, name)
         }
+        Some(name) if name.starts_with("Heuristics.Encrypted.") => (VerdictKind::Withheld, name),
         Some(name) => (VerdictKind::Infected, name),
         None if answer == "stream: OK" => (VerdictKind::Clean, ""),
         None if answer.starts_with("INSTREAM size limit exceeded") => {

@@ -9,6 +9,8 @@ pub(super) const BYTES_MAX_HIGHEST: u64 = (2 << 30) - 1;
 /// The number of bytes that two neighbouring pieces of a large content share.
 pub(super) const PIECE_OVERLAP_BYTES: u64 = 1 << 20;
 pub(super) const ADDRESS_BYTES_MAX: usize = 260;
+/// The longest path that fits into the address of a Unix socket.
+pub(super) const SOCKET_PATH_BYTES_MAX: usize = 107;
 /// The maximum length of the scanner's answer. The name of a finding is part of it.
 pub(super) const ANSWER_BYTES_MAX: usize = 250;
 
@@ -16,6 +18,8 @@ pub(super) const ANSWER_BYTES_MAX: usize = 250;
 pub(super) const ANSWER_WAIT: Duration = Duration::from_secs(3);
 /// The pause between such questions during a scan.
 pub(super) const PING_INTERVAL: Duration = Duration::from_secs(2);
+/// The time that `clamd` allows itself for a file by default, as its `MaxScanTime`.
+pub(super) const CLAMD_SCAN_TIME: Duration = Duration::from_secs(120);
 /// The pause between a node's tests of the scanner.
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 /// The time for which a node sends nothing to a silent scanner, unless a test succeeds.
@@ -29,7 +33,8 @@ pub(super) const WORKER_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of contents that a node scans at once in the background.
 pub(super) const WORKER_SCANS_MAX: usize = 4;
 
-/// Returns the time in which a content of this size must be read and scanned.
+/// Returns the time in which a content of this size must be sent, and for which its reader waits.
+/// The scanner's answer may take `CLAMD_SCAN_TIME` longer.
 pub(super) fn scan_time(size_bytes: u64) -> Duration {
     Duration::from_secs((30 + 4 * (size_bytes >> 20)).min(540))
 }

@@ -41,7 +41,7 @@ fn enabled_scanner(service: &Service) -> Option<ScannerSettings> {
 
 async fn follow_groups(service: &Service) {
     let mut groups = LedGroups::default();
-    let mut round = 0;
+    let mut rounds = (0, 0);
     let mut is_behind = false;
     loop {
         if !std::mem::take(&mut is_behind) {
@@ -49,7 +49,8 @@ async fn follow_groups(service: &Service) {
         }
         let Some(settings) = enabled_scanner(service) else { continue };
         // Another round has work for the settled groups too.
-        if std::mem::replace(&mut round, settings.round) != settings.round {
+        let wanted = (settings.round, settings.recheck_round);
+        if std::mem::replace(&mut rounds, wanted) != wanted {
             groups = LedGroups::default();
         }
         let step = |datasource| advance(service, &settings, datasource);
@@ -57,18 +58,36 @@ async fn follow_groups(service: &Service) {
     }
 }
 
-/// Scans the next contents of a group, and stores their verdicts together with the progress.
+/// Scans the next contents of a group. An exempt one has only blocked copies to check again.
 async fn advance(
     service: &Service,
     settings: &ScannerSettings,
     datasource: DatasourceId,
 ) -> Result<WorkLeft, Failure> {
-    if service.metadata().worker(WorkerName::Scanning).is_paused()
-        || scanner_of(&service.metadata().system_stale(), datasource)?.is_none()
-    {
+    if service.metadata().worker(WorkerName::Scanning).is_paused() {
         return Ok(WorkLeft::Idle);
     }
-    let question = query::What::DueScans(settings.clone());
+    let mut is_rechecking = false;
+    if settings.recheck_round > 0 {
+        let question = query::What::DueRechecks(settings.recheck_round);
+        let left = scan_due(service, settings, datasource, question).await?;
+        is_rechecking = matches!(left, WorkLeft::Behind);
+    }
+    let mut left = WorkLeft::Idle;
+    if scanner_of(&service.metadata().system_stale(), datasource)?.is_some() {
+        let question = query::What::DueScans(settings.clone());
+        left = scan_due(service, settings, datasource, question).await?;
+    }
+    Ok(if is_rechecking { WorkLeft::Behind } else { left })
+}
+
+/// Scans the contents that a query names, and stores their verdicts together with the progress.
+async fn scan_due(
+    service: &Service,
+    settings: &ScannerSettings,
+    datasource: DatasourceId,
+    question: query::What,
+) -> Result<WorkLeft, Failure> {
     let due = match service.query_as_cluster(datasource, question).await?.what {
         Some(answer::What::DueScans(due)) => due,
         _ => return required(None, "contents to scan"),
@@ -83,11 +102,16 @@ async fn advance(
         if fault.is_some() {
             return Err(not_scanned());
         }
-        // A content that fails again is at fault itself, and must not hold up the others.
+        // A content that fails again, such as for a lost shard, must not hold up the others.
         batch.scan_waiting(service, settings, datasource).await;
     }
     let put = PutVerdicts { verdicts: batch.verdicts, progress: Some(progress) };
     store(service, datasource, put).await.map(|()| step)
+}
+
+/// Returns true if readers may wait for this long scan, so that its verdict is stored at once.
+fn is_judged_alone(settings: &ScannerSettings, target: &ScanTarget) -> bool {
+    target.rechecks == 0 && pieces::is_large(settings, target.size)
 }
 
 struct ScanBatch {
@@ -110,7 +134,7 @@ impl ScanBatch {
             .map(|target| async move {
                 worker.admit(1).await;
                 let _busy = worker.busy();
-                let scanned = if pieces::is_large(settings, target.size) {
+                let scanned = if is_judged_alone(settings, &target) {
                     judge_large(service, settings, datasource, target.clone()).await
                 } else {
                     scan(service, settings, datasource, &target).await
@@ -123,7 +147,7 @@ impl ScanBatch {
             queue.set(left);
             match scanned {
                 // The verdict on a large content is already stored, and may be a release by now.
-                Ok(_stored) if pieces::is_large(settings, target.size) => worker.done(1),
+                Ok(_stored) if is_judged_alone(settings, &target) => worker.done(1),
                 Ok(verdict) => {
                     worker.done(1);
                     self.verdicts.push(NewVerdict { target: Some(target), verdict: Some(verdict) });

@@ -9,6 +9,7 @@
 pub(crate) mod chat;
 pub(crate) mod concerned;
 pub(crate) mod digest;
+pub(crate) mod findings;
 mod former_names;
 mod mass_change;
 mod mentions;

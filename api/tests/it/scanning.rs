@@ -1,5 +1,6 @@
 //! Tests virus scanning. The test with real sync clients is in `chaos-tests`.
 
+mod blocked;
 pub(crate) mod clamd;
 mod faults;
 mod ways;

@@ -241,6 +241,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::RaiseLevel(command) => level::check_raise(transaction, command),
         What::PutScanner(settings) => verdict::put_scanner(transaction, settings),
         What::ScanAgain(_) => verdict::scan_again(transaction),
+        What::RecheckBlocked(_) => verdict::recheck_blocked(transaction),
     }
 }
 

@@ -69,7 +69,7 @@ pub use contents::inline::inline;
 pub use contents::manifest::ManifestKey;
 pub use contents::pin::PinKey;
 pub use contents::repair::{DamagedKey, RepairKey};
-pub use contents::scanning::{InfectedKey, ScanProgressKey, ScannerKey};
+pub use contents::scanning::{InfectedKey, ScanProgressKey, ScannerKey, WithheldKey};
 pub use contents::scrub::ScrubKey;
 pub use contents::surplus::SurplusKey;
 pub use contents::upload_expiry::UploadExpiryKey;
@@ -267,6 +267,7 @@ pub enum KeyKind {
     Scanner = 188,
     ScanProgress = 189,
     Infected = 190,
+    Withheld = 191,
     Webhook = 192,
     Office = 196,
     DesktopWorkspaces = 220,

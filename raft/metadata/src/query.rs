@@ -145,6 +145,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Leaving(query)) => closed_names::leaving(state, query).map(Found::Leaving),
         Some(What::Allowance(_)) => allowance::answer(state).map(Found::Allowance),
         Some(What::DueScans(wanted)) => scanning::due(state, wanted).map(Found::DueScans),
+        Some(What::DueRechecks(round)) => scanning::rechecks(state, *round).map(Found::DueScans),
         Some(What::Infected(_)) => scanning::infected(state).map(Found::Infected),
         Some(What::Periods(entry)) => periods(sight, entry),
         Some(What::Meta(query)) => meta::meta(sight, query),
@@ -159,6 +160,11 @@ fn list_with_authors(sight: &Sight<'_>, query: &ListQuery) -> Result<Found, Stat
         && query.at == 0
     {
         page.entries.iter_mut().try_for_each(|shown| entry::add_author(sight.state, shown))?;
+    }
+    if let Found::List(page) = &mut found
+        && query.with_meta
+    {
+        scanning::mark_blocked(sight.state, &mut page.entries)?;
     }
     Ok(found)
 }
@@ -204,6 +210,9 @@ fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
     shown.created_at = by_id.created_at;
     let mut shown = sight.present(shown, &sight.trail(&located)?);
     shown.visible_since = sight.since_of(located.entry)?;
+    if query.with_meta {
+        scanning::mark_blocked(state, std::slice::from_mut(&mut shown))?;
+    }
     Ok(Found::Entry(shown))
 }
 

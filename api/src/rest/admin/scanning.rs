@@ -7,7 +7,7 @@ use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::DoneResponse;
 use crate::rest::sign_in::done;
 use crate::scanning::administration::{
-    self, ScanSettings, ScanStatus, ScannerTest, ScannerVersion,
+    self, ScanAgain, ScanSettings, ScanStatus, ScannerTest, ScannerVersion,
 };
 
 /// Returns the settings of virus scanning, for administrators.
@@ -41,7 +41,7 @@ pub(crate) async fn test(request: RestRequest) -> RestResult {
     Ok(answer(Box::pin(administration::test(&caller, request.json()?)).await?))
 }
 
-/// Returns the state of the virus scanner and the infected files, for administrators.
+/// Returns the state of the virus scanner and the blocked files, for administrators.
 #[utoipa::path(
     get, path = "/a/skep/scan/status", tag = "scanning", operation_id = "scan_status",
     responses((status = 200, body = ScanStatus))
@@ -51,14 +51,15 @@ pub(crate) async fn status(request: RestRequest) -> RestResult {
     Ok(answer(Box::pin(administration::status(&caller)).await?))
 }
 
-/// Scans all files again in the background, for administrators.
+/// Scans all files, or the blocked ones, again in the background, for administrators.
 #[utoipa::path(
     post, path = "/a/skep/scan/again", tag = "scanning", operation_id = "scan_again",
+    request_body = ScanAgain,
     responses((status = 200, body = DoneResponse), (status = 400, body = RestError))
 )]
 pub(crate) async fn again(request: RestRequest) -> RestResult {
-    Box::pin(administration::scan_again(&request.caller().await?)).await?;
-    Ok(done("all files will be scanned again"))
+    let caller = request.caller().await?;
+    Ok(done(Box::pin(administration::scan_again(&caller, request.json()?)).await?))
 }
 
 /// Lets everybody read a blocked file and its copies from now on, for administrators.

@@ -245,6 +245,9 @@ impl WorkspaceFields {
             if !entry.blake3.is_empty() {
                 meta.insert("skep:blake3", quoted(&hex(&entry.blake3)));
             }
+            if let Some((key, json)) = crate::service::content::verdict::blocked_note(entry) {
+                meta.insert(key, json);
+            }
             meta.insert("skep:version", entry.version_number.to_string());
         }
         TreeNode {

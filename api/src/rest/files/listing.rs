@@ -117,8 +117,9 @@ async fn next_line(
 }
 
 fn row(entry: &Entry, name: &str) -> impl Serialize {
-    let notes: BTreeMap<_, _> =
-        entry.meta.iter().map(|note| (&note.namespace, &note.json)).collect();
+    let mut notes: BTreeMap<_, _> =
+        entry.meta.iter().map(|note| (note.namespace.as_str(), note.json.as_str())).collect();
+    notes.extend(crate::service::content::verdict::blocked_note(entry));
     let (id, folder) = (entry_id(entry).to_string(), u8::from(is_folder(entry)));
     (id, name, folder, entry.size, seconds(entry.mtime), &entry.etag, notes)
 }

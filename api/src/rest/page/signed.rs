@@ -89,6 +89,10 @@ pub(crate) async fn sign(request: RestRequest) -> RestResult {
     } else {
         let _may_download = caller.at::<ReadContent>(&wanted.path.parse()?)?;
     }
+    if let Some(names) = &wanted.archive {
+        let paths = archived(&wanted.path, names)?;
+        Box::pin(crate::exchange::archive::check_scanned(&caller, &paths)).await?;
+    }
     let expires_at_seconds =
         seconds(caller.service().now_micros()) + limits::SIGNED_PATH_LIFETIME.as_secs();
     let ticket = ContentTicket { token: token.expose().to_owned(), expires_at_seconds, wanted };
@@ -125,9 +129,7 @@ pub(crate) async fn content(
 ) -> RestResult {
     let (caller, wanted) = redeem(&request.app, &request.context, &query.ticket).await?;
     if let Some(names) = &wanted.archive {
-        let folder: UserPath = wanted.path.parse()?;
-        let members = names.iter().map(|name| folder.child(name)).collect::<Result<Vec<_>, _>>()?;
-        let paths = if members.is_empty() { vec![folder] } else { members };
+        let paths = archived(&wanted.path, names)?;
         return Ok(crate::exchange::archive::response(&caller, &paths).await?);
     }
     let file = open(&caller, &wanted, prefetch_range(parse_range(&request.headers))).await?;
@@ -135,6 +137,13 @@ pub(crate) async fn content(
     let disposition =
         if wanted.download { Disposition::Attachment } else { Disposition::InlineIfSafe };
     Ok(file_response(Box::new(file), &request.headers, mode, disposition, caller.context()).await?)
+}
+
+/// Returns the paths of the named members of a folder, or that of the folder if none is named.
+fn archived(folder: &str, names: &[String]) -> Result<Vec<UserPath>, Failure> {
+    let folder: UserPath = folder.parse()?;
+    let members = names.iter().map(|name| folder.child(name)).collect::<Result<Vec<_>, _>>()?;
+    Ok(if members.is_empty() { vec![folder] } else { members })
 }
 
 /// Returns the holder of a ticket for a selection, and the folder that it was signed for.

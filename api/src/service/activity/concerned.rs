@@ -36,7 +36,7 @@ pub(crate) fn groups_of(caller: &Caller) -> Result<BTreeSet<DatasourceId>, Failu
     Ok(groups)
 }
 
-/// Returns the group that holds the administrators' notices about mass changes in all groups.
+/// Returns the group that holds the administrators' notices about mass changes and viruses.
 pub(super) fn administrators_group(view: &SystemView) -> Result<Option<DatasourceId>, Failure> {
     Ok(view.serving_datasources()?.iter().map(|record| DatasourceId(record.id)).min())
 }

@@ -47,6 +47,7 @@ pub(crate) struct ActivityItem {
     /// The file, folder, cell or link.
     object: ActivityParty,
     /// With Flag, which reports a mass change, the page's address for the preview of its undo.
+    /// With a Block that an administrator is told about, that of the list of blocked files.
     #[serde(skip_serializing_if = "String::is_empty")]
     url: String,
 }
@@ -72,6 +73,9 @@ impl ActivityItem {
         let Self { actor, object, verb, .. } = self;
         let nameless = actor.id.is_empty().then(|| language.recognise(&actor.name)).flatten();
         let actor = nameless.as_ref().unwrap_or(&actor.name);
+        if object.kind == "Collection" && self.kind == "Block" {
+            return language.fill("{0} blocked an infected file", &[actor]);
+        }
         if object.kind == "Collection" {
             return language.fill("{0} deleted or overwrote many files", &[actor]);
         }
@@ -129,6 +133,7 @@ impl NoticeReader<'_> {
     ) -> Result<Option<ActivityItem>, Failure> {
         let (mut kind, mut verb) = wording(notice.kind());
         let is_mass_change = notice.kind() == NoticeKind::MassChange;
+        let mut url = String::new();
         let object = if let Ok(id) = EntryId::try_from(notice.entry.as_ref()) {
             if let Entry::Vacant(free) = self.entries.entry((datasource, id)) {
                 free.insert(match self.finder.find(datasource, id).await? {
@@ -164,6 +169,10 @@ impl NoticeReader<'_> {
             }
             let name = "many files".to_owned();
             ActivityParty { kind: "Collection", id: String::new(), name, href: String::new() }
+        } else if notice.kind() == NoticeKind::Infected && self.caller.is_admin() {
+            url.push_str("/admin/scanning");
+            let name = "an infected file".to_owned();
+            ActivityParty { kind: "Collection", id: String::new(), name, href: String::new() }
         } else {
             let Some(share) = self.share(notice)? else { return Ok(None) };
             share
@@ -176,7 +185,7 @@ impl NoticeReader<'_> {
             verb,
             updated: instant::show(notice.stamp),
             unread: false,
-            url: if is_mass_change { preview_path(&actor.id, notice) } else { String::new() },
+            url: if is_mass_change { preview_path(&actor.id, notice) } else { url },
             actor,
             object,
         }))

@@ -1,7 +1,7 @@
 //! Keeps the contents that the virus scanner has not passed from their readers.
 //!
 //! Invariants:
-//! - Nothing of an infected content is handed out until it is released, even if scanning is off.
+//! - Nothing of an infected or withheld content is handed out, even if scanning is off.
 //! - An outdated verdict holds until a scan has replaced it, unless no scan had given it.
 
 use std::time::Duration;
@@ -96,7 +96,7 @@ pub(crate) async fn verdict_for_copy(
         let target = target_of(entry, version);
         verdict = Some(Box::new(service.judge(&settings, from, target, ScanWait::ToTheEnd).await?));
     }
-    Ok(verdict.filter(|verdict| verdict.is_final()))
+    Ok(verdict.filter(|verdict| verdict.is_final() || verdict.blocks()))
 }
 
 fn target_of(entry: &Entry, version: &VersionRecord) -> ScanTarget {
@@ -105,7 +105,17 @@ fn target_of(entry: &Entry, version: &VersionRecord) -> ScanTarget {
         size: version.size,
         entry: entry.entry.clone(),
         author: version.author.clone().unwrap_or_default().user,
+        rechecks: 0,
     }
+}
+
+/// Returns the note by which clients learn that a file is blocked, as its namespace and its JSON.
+///
+/// Public: it is a pure function.
+pub(crate) fn blocked_note(entry: &Entry) -> Option<(&'static str, &'static str)> {
+    let is_withheld = entry.blocked() == VerdictKind::Withheld;
+    let json = if is_withheld { "\"unscannable\"" } else { "\"infected\"" };
+    (entry.blocked() != VerdictKind::Unspecified).then_some(("skep:blocked", json))
 }
 
 /// Returns the settings if the contents of a datasource are scanned.
@@ -160,8 +170,8 @@ impl JudgedFile<'_> {
             VerdictKind::Infected | VerdictKind::Unspecified => {
                 format!("this file is blocked, because the virus scanner has found {reason} in it")
             }
-            VerdictKind::Unscannable | VerdictKind::TooLarge => {
-                if !settings.is_some_and(|settings| settings.refuses_unscannable) {
+            VerdictKind::Unscannable | VerdictKind::TooLarge | VerdictKind::Withheld => {
+                if !verdict.blocks() && !settings.is_some_and(|it| it.refuses_unscannable) {
                     return Ok(());
                 }
                 format!("this file is blocked, because it cannot be scanned for viruses ({reason})")

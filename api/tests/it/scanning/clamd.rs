@@ -18,6 +18,8 @@ pub(crate) const FILE_BYTES_MAX: usize = 256 << 10;
 
 pub(crate) struct Clamd {
     pub(crate) address: String,
+    /// The path of its Unix socket.
+    pub(crate) socket: String,
     process: Child,
     _folder: TempDir,
 }
@@ -45,9 +47,25 @@ impl Clamd {
         signatures: &[(String, String)],
         file_bytes_max: usize,
     ) -> Option<Self> {
+        Self::start(signatures, file_bytes_max, "").await
+    }
+
+    /// Starts a scanner that has no room for a temporary file of half of `FILE_BYTES_MAX`.
+    pub(crate) async fn cramped(marker: &str) -> Option<Self> {
+        let signatures = [("Skep.Test.Marker".into(), marker.into())];
+        Self::start(&signatures, FILE_BYTES_MAX, "trap '' XFSZ; ulimit -f 64;").await
+    }
+
+    /// `prelude` is run by the shell that then becomes the scanner.
+    async fn start(
+        signatures: &[(String, String)],
+        file_bytes_max: usize,
+        prelude: &str,
+    ) -> Option<Self> {
         let path = std::env::var("SKEP_TOOLS_PATH").unwrap_or_default() + ":/usr/sbin";
         let program = || {
-            let mut command = Command::new("clamd");
+            let mut command = Command::new("/bin/sh");
+            command.args(["-c", &format!("{prelude} exec clamd \"$@\""), "sh"]);
             command.env("PATH", &path).stdout(Stdio::null()).stderr(Stdio::null());
             command
         };
@@ -66,16 +84,18 @@ impl Clamd {
             }));
             std::fs::write(folder.path().join("own.ndb"), signature).expect("it is written");
             let file = folder.path().join("clamd.conf");
+            let socket = folder.path().join("clamd.ctl").display().to_string();
             let settings = format!(
                 "Foreground yes\nDatabaseDirectory {}\nTCPAddr 127.0.0.1\nTCPSocket {}\n\
-                 MaxFileSize {file_bytes_max}\nStreamMaxLength {}\nAlertExceedsMax yes\n",
+                 MaxFileSize {file_bytes_max}\nStreamMaxLength {}\nAlertExceedsMax yes\n\
+                 AlertEncrypted yes\nLocalSocket {socket}\n",
                 folder.path().display(),
                 free.port(),
                 2 * file_bytes_max
             );
             std::fs::write(&file, settings).expect("it is written");
             let process = program().arg("-c").arg(file).spawn().expect("clamd starts");
-            let mut clamd = Self { address: free.to_string(), process, _folder: folder };
+            let mut clamd = Self { address: free.to_string(), socket, process, _folder: folder };
             if clamd.answers().await {
                 return Some(clamd);
             }

@@ -128,6 +128,8 @@ async fn bad_settings_are_refused_and_leave_scanning_off() {
         (json!({"Enabled": true}), "HOST:PORT"),
         (json!({"Address": "tcp://localhost:3310"}), "HOST:PORT"),
         (json!({"Address": "localhost:0"}), "HOST:PORT"),
+        (json!({"Address": "run/clamd.ctl"}), "whole path"),
+        (json!({"Address": "/x".repeat(60)}), "whole path"),
         (json!({"MaxBytes": 0}), "MaxBytes"),
         (json!({"ExemptDatasources": ["misspelt"]}), "misspelt"),
         (json!({"Enabled": true, "Address": other}), "a mail server"),

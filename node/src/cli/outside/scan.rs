@@ -1,4 +1,4 @@
-//! `skep scan`: sets up virus scanning, and lists and releases infected files.
+//! `skep scan`: sets up virus scanning, and lists and releases blocked files.
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ An infected file stays listed, but nobody can read it until it is released. Whil
 fails, uploads go on, and files that were never scanned cannot be read.
 
 Examples:
-  skep scan enable 127.0.0.1:3310
+  skep scan enable /run/clamav/clamd.ctl
   skep scan status
   skep scan release 2-1742 --yes";
 
@@ -46,8 +46,8 @@ enum ScanCommand {
     Enable {
         #[command(flatten)]
         target: RestTarget,
-        /// The address at which every node reaches clamd.
-        #[arg(value_name = "HOST:PORT")]
+        /// The path of the socket, or the HOST:PORT, at which every node reaches clamd.
+        #[arg(value_name = "SCANNER")]
         scanner: String,
         /// The datasources that are not scanned, or none. At first it is buckets.
         #[arg(long, value_name = "DATASOURCES", value_delimiter = ',')]
@@ -69,13 +69,19 @@ enum ScanCommand {
         #[command(flatten)]
         target: RestTarget,
         /// The address of clamd. If omitted, it is the saved one.
-        #[arg(value_name = "HOST:PORT")]
+        #[arg(value_name = "SCANNER")]
         scanner: Option<String>,
     },
-    /// Shows whether the scanner works, and lists the infected files.
+    /// Shows whether the scanner works, and lists the blocked files.
     Status(RestTarget),
     /// Scans all files in the background, such as older ones or after new signatures.
-    Again(RestTarget),
+    Again {
+        #[command(flatten)]
+        target: RestTarget,
+        /// Scans only the blocked files, and unblocks those that are clean now.
+        #[arg(long)]
+        infected: bool,
+    },
     /// Lets everybody read a blocked file and its copies. No later scan blocks it again.
     Release {
         #[command(flatten)]
@@ -123,9 +129,11 @@ pub(in crate::cli) fn run(arguments: ScanArguments) -> Result<(), CliError> {
             }
             Ok(())
         }
-        ScanCommand::Again(target) => {
-            let done = "all files will be scanned again; `skep scan status` shows when that ends";
-            target.change("POST /a/skep/scan/again", &json!({}), done)
+        ScanCommand::Again { target, infected } => {
+            let files = if infected { "the blocked files" } else { "all files" };
+            let done =
+                format!("{files} will be scanned again; `skep scan status` shows when that ends");
+            target.change("POST /a/skep/scan/again", &json!({"Infected": infected}), &done)
         }
         ScanCommand::Release { target, id, consent } => {
             let call = format!("POST /a/skep/scan/release/{}", encoded(&id));
@@ -147,9 +155,13 @@ fn headline(status: &Value) -> String {
 
 fn print_findings(status: &Value) {
     table::print(items(&status["Findings"]), &COLUMNS, "no infected file is known");
+    if !items(&status["Unscannable"]).is_empty() {
+        output::line("\nblocked, because they cannot be scanned:");
+        table::print(items(&status["Unscannable"]), &COLUMNS, "");
+    }
     for (field, lead) in [
-        ("ScanningAgain", "all files are being scanned again in"),
-        ("Incomplete", "there may be more infected files in"),
+        ("ScanningAgain", "files are being scanned again in"),
+        ("Incomplete", "there may be more blocked files in"),
     ] {
         if !items(&status[field]).is_empty() {
             output::note(&format!("{lead} {}", text(&status[field])));

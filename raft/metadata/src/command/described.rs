@@ -276,6 +276,7 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
             AuditDescription::other(action, put.address.clone())
         }
         What::ScanAgain(_) => AuditDescription::other("scan-again", String::new()),
+        What::RecheckBlocked(_) => AuditDescription::other("scan-blocked-again", String::new()),
         What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),
         What::RaiseLevel(raise) => AuditDescription::other("raise-level", raise.level.to_string()),
         What::DeletePolicy(_) => AuditDescription::other("delete-policy", String::new()),

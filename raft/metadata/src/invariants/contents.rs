@@ -9,7 +9,7 @@ use super::{InvariantChecker, count};
 use crate::keys::{
     ByIdKey, ChargedBytesKey, ChunkKey, CondemnedKey, ContentKey, DeleteKey, HiddenExpiryKey,
     HiddenKey, InfectedKey, ManifestKey, PinKey, RepairKey, StampKey, StateKey, UploadExpiryKey,
-    VersionByIdKey, VersionKey,
+    VersionByIdKey, VersionKey, WithheldKey,
 };
 use crate::state::contents::{chunk, content};
 use crate::state::files::quota_charge;
@@ -76,14 +76,18 @@ impl InvariantChecker<'_> {
     }
 
     fn infected(&mut self) -> Result<(), StateError> {
-        let mut contents = self.all::<ContentKey>()?;
-        contents.retain(|(_, record)| {
-            record.verdict.as_ref().is_some_and(|it| it.kind() == VerdictKind::Infected)
-        });
-        let listed = self.all::<InfectedKey>()?;
-        let is_same =
-            contents.iter().map(|(key, _)| key.content).eq(listed.iter().map(|it| it.0.content));
-        self.ensure(is_same, || format!("{listed:?} are not the infected contents"));
+        let mut blocked = BTreeSet::new();
+        for (key, record) in self.all::<ContentKey>()? {
+            let verdict = record.verdict.filter(|verdict| verdict.blocks());
+            blocked.extend(verdict.map(|verdict| (key.content, verdict.kind())));
+        }
+        let infected = self.all::<InfectedKey>()?.into_iter();
+        let withheld = self.all::<WithheldKey>()?.into_iter();
+        let listed: BTreeSet<_> = infected
+            .map(|(key, _)| (key.content, VerdictKind::Infected))
+            .chain(withheld.map(|(key, _)| (key.content, VerdictKind::Withheld)))
+            .collect();
+        self.ensure(blocked == listed, || format!("{listed:?} are not the blocked contents"));
         Ok(())
     }
 

@@ -336,6 +336,7 @@ pub(super) fn show(
         stored_at: 0,
         rights: None,
         visible_since: 0,
+        blocked: 0,
         expiry: None,
         object_id: None,
         is_null: false,

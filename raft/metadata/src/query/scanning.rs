@@ -1,20 +1,22 @@
-//! Finds the contents that the virus scanner has yet to see, and those that it has found infected.
+//! Finds the contents that the virus scanner has yet to see, and those that it has blocked.
 
 use bytes::Bytes;
 use skep_placement::ids::{ContentId, EntryId};
 
-use crate::keys::{ChangeKey, ContentKey, Descending, InfectedKey, ScanProgressKey, VersionKey};
+use crate::keys::{
+    ChangeKey, ContentKey, Descending, InfectedKey, ScanProgressKey, VersionKey, WithheldKey,
+};
 use crate::state::files::path;
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{
-    ChangeKind, DueScans, InfectedContent, InfectedPage, ScanProgress, ScanTarget, ScannerSettings,
-    VersionRecord,
+    ChangeKind, DueScans, Entry, EntryKind, InfectedContent, InfectedPage, InfectedRecord,
+    ScanProgress, ScanTarget, ScannerSettings, VerdictKind, VersionRecord,
 };
 
 /// The number of targets after which the feed, and then the walk, ends its part of a page.
 const TARGETS_MAX: usize = 32;
-const INFECTED_LISTED_MAX: usize = 200;
+const LISTED_MAX: usize = 200;
 
 /// Examines the next changes of the feed, and the next versions of a walk over all of them.
 pub(super) fn due(state: &dyn ReadState, wanted: &ScannerSettings) -> Result<DueScans, StateError> {
@@ -84,29 +86,96 @@ impl DuePage<'_> {
         {
             let entry = Bytes::copy_from_slice(&entry.0);
             let author = version.author.unwrap_or_default().user;
-            self.targets.push(ScanTarget { content, size: version.size, entry, author });
+            self.targets.push(ScanTarget {
+                content,
+                size: version.size,
+                entry,
+                author,
+                rechecks: 0,
+            });
         }
         Ok(())
     }
 }
 
-/// Lists the newest infected contents.
+/// Returns the next blocked contents of the walk that this round has asked for.
+pub(super) fn rechecks(state: &dyn ReadState, round: u64) -> Result<DueScans, StateError> {
+    let mut progress = read::get(state, &ScanProgressKey {})?.unwrap_or_default();
+    if progress.recheck_round < round {
+        progress.recheck_round = round;
+        progress.recheck_from = 0;
+    } else if progress.recheck_from == 0 {
+        return Ok(DueScans::default());
+    }
+    let content = ContentId(progress.recheck_from);
+    let infected = read::rows_from(state, &[], &InfectedKey { content })
+        .map(|row| row.map(|(key, file)| (key.content, file)));
+    let withheld = read::rows_from(state, &[], &WithheldKey { content })
+        .map(|row| row.map(|(key, file)| (key.content, file)));
+    let rows = infected.take(TARGETS_MAX + 1).chain(withheld.take(TARGETS_MAX + 1));
+    let mut rows = rows.collect::<Result<Vec<_>, _>>()?;
+    rows.sort_by_key(|(content, _)| *content);
+    progress.recheck_from = rows.get(TARGETS_MAX).map_or(0, |(next, _)| next.0);
+    let mut targets = Vec::new();
+    for (content, InfectedRecord { entry, author }) in rows.into_iter().take(TARGETS_MAX) {
+        let record = read::expect(state, &ContentKey { content })?;
+        let rechecks = record.verdict.map_or(0, |verdict| verdict.stamp);
+        targets.push(ScanTarget { content: content.0, size: record.size, entry, author, rechecks });
+    }
+    Ok(DueScans { targets, more: progress.recheck_from != 0, progress: Some(progress) })
+}
+
+/// Lists the newest infected contents, and the newest withheld ones.
 pub(super) fn infected(state: &dyn ReadState) -> Result<InfectedPage, StateError> {
     let progress = read::get(state, &ScanProgressKey {})?;
     let mut page = InfectedPage { progress, ..InfectedPage::default() };
-    for row in read::rows::<InfectedKey>(state, &[], Direction::Backward) {
-        if page.contents.len() == INFECTED_LISTED_MAX {
-            page.more = true;
-            break;
-        }
-        let (InfectedKey { content }, file) = row?;
-        let entry = EntryId::try_from(file.entry.as_ref()).unwrap_or(EntryId::ROOT);
-        page.contents.push(InfectedContent {
-            content: content.0,
-            verdict: read::expect(state, &ContentKey { content })?.verdict.map(|boxed| *boxed),
-            author: file.author,
-            path: path::names_of(state, entry)?.join("/"),
-        });
+    for row in read::rows::<InfectedKey>(state, &[], Direction::Backward).take(LISTED_MAX + 1) {
+        let (key, file) = row?;
+        page.contents.push(listed(state, key.content, file)?);
+    }
+    for row in read::rows::<WithheldKey>(state, &[], Direction::Backward).take(LISTED_MAX + 1) {
+        let (key, file) = row?;
+        page.withheld.push(listed(state, key.content, file)?);
+    }
+    for list in [&mut page.contents, &mut page.withheld] {
+        page.more |= list.len() > LISTED_MAX;
+        list.truncate(LISTED_MAX);
     }
     Ok(page)
+}
+
+fn listed(
+    state: &dyn ReadState,
+    content: ContentId,
+    file: InfectedRecord,
+) -> Result<InfectedContent, StateError> {
+    let entry = EntryId::try_from(file.entry.as_ref()).unwrap_or(EntryId::ROOT);
+    Ok(InfectedContent {
+        content: content.0,
+        verdict: read::expect(state, &ContentKey { content })?.verdict.map(|boxed| *boxed),
+        author: file.author,
+        path: path::names_of(state, entry)?.join("/"),
+    })
+}
+
+/// Marks the files whose content is blocked. It reads nothing for them in a group that has none.
+pub(super) fn mark_blocked(state: &dyn ReadState, shown: &mut [Entry]) -> Result<(), StateError> {
+    let has_infected = read::rows::<InfectedKey>(state, &[], Direction::Forward).next().is_some();
+    let has_withheld = read::rows::<WithheldKey>(state, &[], Direction::Forward).next().is_some();
+    if !has_infected && !has_withheld {
+        return Ok(());
+    }
+    // A file that the caller may not read is shown without its size.
+    for file in shown.iter_mut().filter(|it| it.kind() == EntryKind::File && it.size > 0) {
+        let entry = read::stored_id(&file.entry, "an entry id")?;
+        let key = VersionKey { entry, number: Descending(file.version_number) };
+        let Some(version) = read::get(state, &key)? else { continue };
+        let content = ContentId(version.content);
+        if has_infected && read::get(state, &InfectedKey { content })?.is_some() {
+            file.set_blocked(VerdictKind::Infected);
+        } else if has_withheld && read::get(state, &WithheldKey { content })?.is_some() {
+            file.set_blocked(VerdictKind::Withheld);
+        }
+    }
+    Ok(())
 }

@@ -105,7 +105,9 @@ async fn quiet_until(
     Ok(until.filter(|until| *until > service.now_micros()))
 }
 
-fn administrators(view: &SystemView) -> Result<Vec<UserRecord>, Failure> {
+pub(in crate::service::activity) fn administrators(
+    view: &SystemView,
+) -> Result<Vec<UserRecord>, Failure> {
     let mut found = Vec::new();
     let mut after = String::new();
     loop {

@@ -5,7 +5,8 @@
 use skep_placement::ids::{ContentId, EntryId, RecordId};
 
 use crate::command::files::activity::deliver;
-use crate::keys::{ContentKey, InfectedKey, ScanProgressKey, ScannerKey};
+use crate::keys::{ContentKey, InfectedKey, ScanProgressKey, ScannerKey, WithheldKey};
+use crate::level::Level;
 use crate::state::contents::{content, verdict};
 use crate::state::files::path;
 use crate::state::rejection::{Stop, invalid, refuse, required, text};
@@ -18,38 +19,58 @@ use crate::wire::meta::v1::{
 
 const VERDICTS_MAX: usize = 100;
 
-/// Replaces the settings, except for their round.
+/// Replaces the settings, except for their rounds.
 pub(crate) fn put_scanner(
     transaction: &mut Transaction<'_>,
     sent: &ScannerSettings,
 ) -> Result<Done, Stop> {
     text(&sent.address, "address of the scanner", limits::TEXT_BYTES_MAX)?;
     text(&sent.exempt.join(" "), "list of exempt datasources", limits::TEXT_BYTES_MAX)?;
-    let round = transaction.get(&ScannerKey {})?.map_or(0, |was| was.round);
-    transaction.put(&ScannerKey {}, &ScannerSettings { round, ..sent.clone() });
+    let ScannerSettings { round, recheck_round, .. } =
+        transaction.get(&ScannerKey {})?.unwrap_or_default();
+    transaction.put(&ScannerKey {}, &ScannerSettings { round, recheck_round, ..sent.clone() });
     Ok(Done::default())
 }
 
 /// Outdates all verdicts that are not final.
 pub(crate) fn scan_again(transaction: &mut Transaction<'_>) -> Result<Done, Stop> {
-    let was = transaction.get(&ScannerKey {})?.filter(|settings| settings.enabled);
-    let was = was.ok_or_else(|| invalid("virus scanning is off; enable it first"))?;
+    let was = enabled_scanner(transaction)?;
     transaction.put(&ScannerKey {}, &ScannerSettings { round: was.round + 1, ..was });
     Ok(Done::default())
 }
 
+/// Has the infected and the withheld contents scanned again. They stay blocked meanwhile.
+pub(crate) fn recheck_blocked(transaction: &mut Transaction<'_>) -> Result<Done, Stop> {
+    let mut settings = enabled_scanner(transaction)?;
+    settings.recheck_round += 1;
+    transaction.put(&ScannerKey {}, &settings);
+    Ok(Done::default())
+}
+
+fn enabled_scanner(transaction: &Transaction<'_>) -> Result<ScannerSettings, Stop> {
+    let settings = transaction.get(&ScannerKey {})?.filter(|settings| settings.enabled);
+    settings.ok_or_else(|| invalid("virus scanning is off; enable it first"))
+}
+
+/// Stores verdicts. From level 5, the outcome counts the new findings.
 pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutVerdicts) -> Result<Done, Stop> {
     if command.verdicts.len() > VERDICTS_MAX {
         return Err(invalid("the command has too many verdicts"));
     }
-    command.verdicts.iter().try_for_each(|new| put_one(transaction, new))?;
+    let mut done = Done::default();
+    for new in &command.verdicts {
+        if put_one(transaction, new)? && transaction.level() >= Level::FIVE {
+            done.count += 1;
+        }
+    }
     if let Some(progress) = &command.progress {
         transaction.put(&ScanProgressKey {}, progress);
     }
-    Ok(Done::default())
+    Ok(done)
 }
 
-fn put_one(transaction: &mut Transaction<'_>, new: &NewVerdict) -> Result<(), Stop> {
+/// Returns true if the verdict is a new finding.
+fn put_one(transaction: &mut Transaction<'_>, new: &NewVerdict) -> Result<bool, Stop> {
     let target = required(new.target.as_ref(), "target")?;
     let sent = required(new.verdict.as_ref(), "verdict")?;
     text(&sent.reason, "reason", limits::NAME_BYTES_MAX)?;
@@ -58,17 +79,24 @@ fn put_one(transaction: &mut Transaction<'_>, new: &NewVerdict) -> Result<(), St
     }
     let content = ContentId(target.content);
     let stored = transaction.get(&ContentKey { content })?;
-    let Some(record) = stored.filter(content::is_readable) else { return Ok(()) };
+    let Some(record) = stored.filter(content::is_readable) else { return Ok(false) };
     let is_infected = sent.kind() == VerdictKind::Infected;
     let stays = |was: &Verdict| was.is_final() || (was.round > sent.round && !is_infected);
-    if record.verdict.as_deref().is_some_and(stays) {
-        return Ok(());
+    let is_rechecked = |was: &&Verdict| target.rechecks != 0 && was.stamp == target.rechecks;
+    let cleared = record.verdict.as_deref().filter(is_rechecked);
+    let cleared = cleared.filter(|was| was.blocks() && sent.kind() == VerdictKind::Clean).cloned();
+    if cleared.is_none() && record.verdict.as_deref().is_some_and(stays) {
+        return Ok(false);
     }
     let stamp = transaction.stamp();
     let file = InfectedRecord { entry: target.entry.clone(), author: target.author.clone() };
     verdict::put(transaction, content, record, Verdict { stamp, ..sent.clone() }, &file);
+    if let Some(was) = cleared {
+        let detail = format!("{} in content {}", was.reason, content.0);
+        write_audit_line(transaction, "clear-file", &file, detail)?;
+    }
     if !is_infected {
-        return Ok(());
+        return Ok(false);
     }
     write_audit_line(
         transaction,
@@ -81,10 +109,10 @@ fn put_one(transaction: &mut Transaction<'_>, new: &NewVerdict) -> Result<(), St
         let notice = NoticeRecord { kind, entry: file.entry, stamp, ..NoticeRecord::default() };
         deliver(transaction, author, &notice)?;
     }
-    Ok(())
+    Ok(true)
 }
 
-/// Lets everybody read an infected or unscannable content from now on.
+/// Lets everybody read a content that is not clean from now on.
 pub(crate) fn release(transaction: &mut Transaction<'_>, content: u64) -> Result<Done, Stop> {
     let content = ContentId(content);
     let record = transaction.get(&ContentKey { content })?.unwrap_or_default();
@@ -94,9 +122,17 @@ pub(crate) fn release(transaction: &mut Transaction<'_>, content: u64) -> Result
             return Err(refuse(RejectionCode::NotFound, "no blocked content has this id"));
         }
         VerdictKind::Released => return Ok(Done::default()),
-        VerdictKind::Infected | VerdictKind::Unscannable | VerdictKind::TooLarge => {}
+        VerdictKind::Infected
+        | VerdictKind::Unscannable
+        | VerdictKind::TooLarge
+        | VerdictKind::Withheld => {}
     }
-    let file = transaction.get(&InfectedKey { content })?.unwrap_or_default();
+    let file = if was.kind() == VerdictKind::Withheld {
+        transaction.get(&WithheldKey { content })?
+    } else {
+        transaction.get(&InfectedKey { content })?
+    };
+    let file = file.unwrap_or_default();
     write_audit_line(
         transaction,
         "release-file",

@@ -149,16 +149,18 @@ pub(crate) fn put_reads(
     Ok(Done { count, ..Done::default() })
 }
 
-/// Notifies users about a share or a mass change.
+/// Notifies users about a share, a mass change or the virus scanner's findings.
 pub(crate) fn put_notices(
     transaction: &mut Transaction<'_>,
     command: &PutNotices,
 ) -> Result<Done, Stop> {
     let given = required(command.notice.as_ref(), "notice")?;
-    if given.kind() != NoticeKind::MassChange || transaction.level() < Level::FOUR {
-        id::<RecordId>(&given.workspace, "workspace id")?;
+    if given.kind() != NoticeKind::Infected || transaction.level() < Level::FIVE {
+        if given.kind() != NoticeKind::MassChange || transaction.level() < Level::FOUR {
+            id::<RecordId>(&given.workspace, "workspace id")?;
+        }
+        id::<RecordId>(&given.actor, "user id")?;
     }
-    id::<RecordId>(&given.actor, "user id")?;
     if command.users.len() > limits::USERS_NAMED_MAX || !given.entry.is_empty() {
         return Err(invalid("the notice names too many users, or an entry"));
     }

@@ -1,4 +1,4 @@
-//! `scanner`, `scan-progress` and `infected/content`: the rows of virus scanning.
+//! `scanner`, `scan-progress`, `infected/content` and `withheld/content`: the rows of scanning.
 
 use skep_placement::ids::ContentId;
 
@@ -21,4 +21,12 @@ state_key!(
         /// The id of the content.
         content: ContentId,
     } in Data, Infected holds InfectedRecord
+);
+
+state_key!(
+    /// Lists a content whose verdict is "withheld".
+    WithheldKey {
+        /// The id of the content.
+        content: ContentId,
+    } in Data, Withheld holds InfectedRecord
 );

@@ -1,10 +1,10 @@
 //! The virus scanner's verdicts on contents, and the rules for replacing them.
 //!
-//! Invariant: a content has an `infected` row exactly while its verdict is "infected".
+//! Invariant: a content has an `infected` or `withheld` row exactly while that is its verdict.
 
 use skep_placement::ids::ContentId;
 
-use crate::keys::{ContentKey, InfectedKey, ScannerKey};
+use crate::keys::{ContentKey, InfectedKey, ScannerKey, WithheldKey};
 use crate::state::read;
 use crate::state::transaction::Transaction;
 use crate::store::StateError;
@@ -26,10 +26,16 @@ impl SystemView {
 }
 
 impl Verdict {
-    /// Returns true if no scan can replace this verdict.
+    /// Returns true if no ordinary scan can replace this verdict.
     #[must_use]
     pub fn is_final(&self) -> bool {
         matches!(self.kind(), VerdictKind::Infected | VerdictKind::Released)
+    }
+
+    /// Returns true if this verdict keeps a content from its readers under all settings.
+    #[must_use]
+    pub fn blocks(&self) -> bool {
+        matches!(self.kind(), VerdictKind::Infected | VerdictKind::Withheld)
     }
 }
 
@@ -40,9 +46,10 @@ impl ScannerSettings {
         let is_outdated = |verdict: &Verdict| match verdict.kind() {
             VerdictKind::TooLarge => size <= self.bytes_max || verdict.round < self.round,
             VerdictKind::Infected | VerdictKind::Released => false,
-            VerdictKind::Clean | VerdictKind::Unscannable | VerdictKind::Unspecified => {
-                verdict.round < self.round
-            }
+            VerdictKind::Clean
+            | VerdictKind::Unscannable
+            | VerdictKind::Withheld
+            | VerdictKind::Unspecified => verdict.round < self.round,
         };
         size > 0 && verdict.is_none_or(is_outdated)
     }
@@ -59,6 +66,8 @@ pub(crate) fn put(
     forget(transaction, content, &record);
     if verdict.kind() == VerdictKind::Infected {
         transaction.put(&InfectedKey { content }, file);
+    } else if verdict.kind() == VerdictKind::Withheld {
+        transaction.put(&WithheldKey { content }, file);
     }
     record.verdict = Some(Box::new(verdict));
     transaction.put(&ContentKey { content }, &record);
@@ -66,7 +75,10 @@ pub(crate) fn put(
 
 /// Removes a content from the index, because its record or its verdict goes away.
 pub(crate) fn forget(transaction: &mut Transaction<'_>, content: ContentId, was: &ContentRecord) {
-    if was.verdict.as_ref().is_some_and(|verdict| verdict.kind() == VerdictKind::Infected) {
+    let kind = was.verdict.as_deref().map(Verdict::kind);
+    if kind == Some(VerdictKind::Infected) {
         transaction.delete(&InfectedKey { content });
+    } else if kind == Some(VerdictKind::Withheld) {
+        transaction.delete(&WithheldKey { content });
     }
 }

@@ -67,6 +67,7 @@ pub(crate) fn show_record(
         stored_at: 0,
         rights: None,
         visible_since: 0,
+        blocked: 0,
         expiry: None,
         object_id: Some(current.object_id).filter(|id| *id != 0),
         is_null: current.is_null,

@@ -4,9 +4,10 @@ use skep_metadata::level::Level;
 use skep_metadata::state::policy;
 use skep_metadata::wire::meta::v1::content_command::What;
 use skep_metadata::wire::meta::v1::{
-    ChunkList, ContentQuery, DeleteEntry, EntryPath, NewVerdict, OpenHidden, PutFile, PutVerdicts,
-    ReapEntries, RejectionCode, ScanProgress, ScanTarget, ScannerSettings, TakeContentsApart,
-    Verdict, VerdictKind, answer, cluster_command, new_content, query, tree_command,
+    ChunkList, ContentQuery, DeleteEntry, DueScans, EntryPath, NewVerdict, OpenHidden, PutFile,
+    PutVerdicts, ReapEntries, RejectionCode, ScanProgress, ScanTarget, ScannerSettings,
+    TakeContentsApart, Verdict, VerdictKind, answer, cluster_command, new_content, query,
+    tree_command,
 };
 
 use super::group::{Group, code, id, path, put_of, stored};
@@ -38,10 +39,18 @@ fn a_late_or_repeated_scan_lifts_no_finding_and_takes_back_no_release() {
     };
     let content = read(&group).content;
     let scan = |group: &mut Group, kind, round| {
-        let target = Some(ScanTarget { content, size: 4, entry: entry.clone(), author: id(7) });
+        let target =
+            Some(ScanTarget { content, size: 4, entry: entry.clone(), author: id(7), rechecks: 0 });
         let verdicts = vec![NewVerdict { target, verdict: Some(verdict(kind, round)) }];
         let entry = entry.clone();
-        let progress = Some(ScanProgress { feed_index: 1, feed_sub: 1, round, entry, number: 1 });
+        let progress = Some(ScanProgress {
+            feed_index: 1,
+            feed_sub: 1,
+            round,
+            entry,
+            number: 1,
+            ..ScanProgress::default()
+        });
         group.content(What::PutVerdicts(PutVerdicts { verdicts, progress })).unwrap();
         read(group).verdict.unwrap().kind()
     };
@@ -53,6 +62,44 @@ fn a_late_or_repeated_scan_lifts_no_finding_and_takes_back_no_release() {
     assert_eq!((scan(&mut group, Clean, 3), infected(&group)), (Infected, 1));
     group.content(What::ReleaseContent(content)).unwrap();
     assert_eq!((scan(&mut group, Infected, 4), infected(&group)), (Released, 0));
+}
+
+#[test]
+fn only_a_clean_recheck_of_the_same_finding_lifts_it() {
+    use VerdictKind::{Clean, Infected, Unscannable, Withheld};
+    let mut group = Group::datasource_at(Level::FIVE);
+    for number in 0..70_u8 {
+        group.put(&number.to_string(), &[number]).unwrap();
+    }
+    let due = |group: &Group, question| match group.query(question) {
+        answer::What::DueScans(due) => due,
+        other => panic!("{other:?}"),
+    };
+    // Gives all due contents this verdict, and returns their number.
+    let scan = |group: &mut Group, question: query::What, kind, stamp_offset: u64| {
+        let mut scanned = 0;
+        while let DueScans { targets, progress: Some(progress), .. } = due(group, question.clone())
+        {
+            scanned += targets.len();
+            let new = |mut target: ScanTarget| {
+                target.rechecks += stamp_offset;
+                NewVerdict { target: Some(target), verdict: Some(verdict(kind, 0)) }
+            };
+            let verdicts = targets.into_iter().map(new).collect();
+            let put = PutVerdicts { verdicts, progress: Some(progress) };
+            group.content(What::PutVerdicts(put)).unwrap();
+        }
+        (scanned, infected(group))
+    };
+    let recheck = query::What::DueRechecks;
+    let new = query::What::DueScans(ScannerSettings::default());
+    assert_eq!(scan(&mut group, new, Withheld, 0), (70, 0));
+    assert_eq!(scan(&mut group, recheck(1), Infected, 0), (70, 70));
+    assert_eq!(scan(&mut group, recheck(1), Clean, 0), (0, 70));
+    assert_eq!(scan(&mut group, recheck(2), Unscannable, 0), (70, 70));
+    assert_eq!(scan(&mut group, recheck(3), Withheld, 0), (70, 70));
+    assert_eq!(scan(&mut group, recheck(4), Clean, 1), (70, 70));
+    assert_eq!(scan(&mut group, recheck(5), Clean, 0), (70, 0));
 }
 
 #[test]
@@ -97,6 +144,7 @@ fn saving_the_settings_keeps_their_round() {
         bytes_max: 1,
         refuses_unscannable: true,
         round: 9,
+        recheck_round: 0,
     };
     let put = || cluster_command::What::PutScanner(settings.clone());
     for what in [put(), again(), put()] {
