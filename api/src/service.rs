@@ -113,6 +113,7 @@ pub struct ServiceState {
     homes: Arc<Mutex<BTreeMap<(RecordId, RecordId), u64>>>,
     page_hints: Arc<page_hints::PageHints>,
     directory: people::directory::DirectoryCache,
+    shown_cells: sharing::shown_cells::ShownCellsCache,
     creations: Arc<Rate<RecordId>>,
     sign_ins: Arc<Rate<(RecordId, IpAddr)>>,
     scan_turns: Arc<scan_turns::ScanTurns>,
@@ -143,6 +144,7 @@ impl Service {
             homes: Arc::default(),
             page_hints: Arc::default(),
             directory: people::directory::DirectoryCache::default(),
+            shown_cells: sharing::shown_cells::ShownCellsCache::default(),
             creations: Arc::new(Rate::new(
                 Limit::UserCreations,
                 USER_CREATIONS.into(),

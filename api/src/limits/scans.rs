@@ -45,6 +45,13 @@ pub(crate) const LOSS_ENTRIES_REREAD: u64 = 2_000;
 pub(crate) const LOSS_AGE_MICROS_MAX: u64 = 3_600_000_000;
 /// The number of credentials for which a node counts. It forgets the least active one first.
 pub(crate) const LOSS_AUTHORS_MAX: usize = 4_096;
+/// The maximum number of other people's teams that the preview of a cell describes.
+pub(crate) const TEAMS_PREVIEWED: usize = 50;
+/// The maximum number of members that it names for each of them.
+pub(crate) const TEAM_MEMBERS_PREVIEWED: usize = 100;
+/// The number of notices about single newcomers that one change of teams sends. Beyond it, each
+/// cell's owner gets one notice about all of them.
+pub(crate) const NEWCOMER_NOTICES: usize = 200;
 /// The maximum number of users who are notified of one share.
 pub const SHARE_NOTICES: usize = 10_000;
 /// The number of new members above which a share is announced only in their inboxes, not by mail.

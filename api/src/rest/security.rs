@@ -3,6 +3,7 @@
 
 pub(crate) mod audit;
 pub(crate) mod chart;
+mod in_use;
 mod log_message;
 pub(crate) mod policies;
 mod references;

@@ -10,6 +10,7 @@ pub(crate) mod groups;
 pub(crate) mod help_desk;
 pub mod identity;
 pub(crate) mod import;
+mod newcomers;
 pub(crate) mod outsiders;
 mod policies;
 pub(crate) mod roles;
@@ -147,10 +148,15 @@ async fn change(
         let proof = caller.authorize::<ChangeAccount, _>(planned)?;
         let viewer = Viewer::calling(&caller)?;
         let Some(what) = plan(&viewer)? else { return Ok(viewer) };
+        let joining = newcomers::of(&viewer.view, &what)?;
         let done = caller.service().propose_identity(&proof, what, &context).await;
         if !is_outdated(&done, &context) {
             done?;
             let view = caller.service().metadata().system(context.continued().deadline()).await?;
+            // The change is stored, so a failure to announce it must not fail the request.
+            if let Err(failure) = Box::pin(newcomers::announce(&caller, &view, &joining)).await {
+                tracing::info!(%failure, "the owners of cells were not told about newcomers");
+            }
             return Viewer::asking(&view, caller.who());
         }
     }

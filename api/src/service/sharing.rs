@@ -22,7 +22,9 @@ pub(crate) mod recipients;
 pub(crate) mod report;
 pub(crate) mod resuming;
 pub(crate) mod roots;
+pub(crate) mod shown_cells;
 pub(crate) mod sweep;
+pub(crate) mod teams;
 pub(crate) mod uploads;
 pub(crate) mod visitors;
 

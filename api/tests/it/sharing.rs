@@ -18,6 +18,7 @@ pub(crate) mod round_trips;
 mod spread;
 mod spread_homes;
 mod stale_forms;
+mod teams;
 mod traces;
 mod unknown_fields;
 

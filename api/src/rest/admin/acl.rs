@@ -31,6 +31,11 @@ pub(crate) struct AclMessage {
     /// The right, denial or setting.
     #[serde(rename = "Action")]
     action: AclActionMessage,
+    /// Only when adding, instead of `Action`: `read`, `write` and `policy`, which are set in this
+    /// order and in one step. If they give a right and name no policy, the entry loses its policy.
+    #[serde(rename = "Actions", skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    actions: Vec<AclActionMessage>,
     /// The id of a user, user group or role, or `ROOT_GROUP`.
     #[serde(rename = "RoleID")]
     role: String,
@@ -182,7 +187,27 @@ pub(crate) async fn put_acl(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
     let sent: AclMessage = request.exact_json()?;
-    let (action, value) = match (sent.action.name.as_str(), sent.action.value.as_str()) {
+    let together = bounded("Actions", Some(sent.actions))?;
+    let together = together.iter().map(action_of).collect::<Result<Vec<_>, _>>()?;
+    let is_of_grant =
+        |it: &(AclAction, String)| !matches!(it.0, AclAction::Deny | AclAction::Quota);
+    let (action, value) = match together.last() {
+        None => action_of(&sent.action)?,
+        Some(last) if sent.action.name.is_empty() && together.iter().all(is_of_grant) => {
+            last.clone()
+        }
+        Some(_) => return Err(bad("Actions: send read, write and policy, and no Action").into()),
+    };
+    let workspace = ids("WorkspaceID", given(&sent.workspace))?.pop_first();
+    let role =
+        ids("RoleID", given(&sent.role))?.pop_first().ok_or_else(|| bad("RoleID: name a role"))?;
+    let new = NewAclRow { role, workspace, node: sent.node, action, value, together };
+    let row = caller.service().put_acl(proof, caller.view(), new, caller.context()).await?;
+    Ok(answer(AclMessage::of(&row)))
+}
+
+fn action_of(sent: &AclActionMessage) -> Result<(AclAction, String), Failure> {
+    let (action, value) = match (sent.name.as_str(), sent.value.as_str()) {
         ("read", value @ ("0" | "1")) => (AclAction::Read, value),
         ("write", value @ ("0" | "1")) => (AclAction::Write, value),
         ("deny", "1") => (AclAction::Deny, "1"),
@@ -191,15 +216,10 @@ pub(crate) async fn put_acl(request: RestRequest) -> RestResult {
         _ => {
             let why = "Action: send read or write with the Value 1 or 0, deny with 1, policy with \
                        the Uuid of a policy group, or quota with a number of bytes";
-            return Err(bad(why).into());
+            return Err(bad(why));
         }
     };
-    let workspace = ids("WorkspaceID", given(&sent.workspace))?.pop_first();
-    let role =
-        ids("RoleID", given(&sent.role))?.pop_first().ok_or_else(|| bad("RoleID: name a role"))?;
-    let new = NewAclRow { role, workspace, node: sent.node, action, value: value.to_owned() };
-    let row = caller.service().put_acl(proof, caller.view(), new, caller.context()).await?;
-    Ok(answer(AclMessage::of(&row)))
+    Ok((action, value.to_owned()))
 }
 
 /// Deletes the denials, and the rights in admin workspaces, that match all given fields.
@@ -213,6 +233,9 @@ pub(crate) async fn delete_acl(request: RestRequest) -> RestResult {
     let sent: AclMessage = request.exact_json()?;
     if sent == AclMessage::default() {
         return Err(bad("name at least one of ID, Action, RoleID, WorkspaceID and NodeID").into());
+    }
+    if !sent.actions.is_empty() {
+        return Err(bad("Actions: a deletion takes one Action").into());
     }
     if !matches!(sent.action.name.as_str(), "" | "read" | "write" | "deny" | "policy") {
         return Err(bad("Action: only read, write, deny and policy can be deleted").into());
@@ -245,7 +268,14 @@ impl AclMessage {
             AclActionMessage { name: row.action.name().to_owned(), value: row.value.clone() };
         let mut hasher = FileHasher::new();
         hasher.update(format!("{role}/{workspace}/{}/{}", row.node, action.name).as_bytes());
-        Self { id: hex(&hasher.hash()[..16]), action, role, workspace, node: row.node.clone() }
+        Self {
+            id: hex(&hasher.hash()[..16]),
+            action,
+            actions: Vec::new(),
+            role,
+            workspace,
+            node: row.node.clone(),
+        }
     }
 }
 

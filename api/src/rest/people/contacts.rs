@@ -23,6 +23,7 @@ use crate::request::account::run_blocking;
 use crate::service::people::directory::{self, Directory, NameSearch};
 use crate::service::people::identity::record_id;
 use crate::service::people::{Viewer, attributes, malformed};
+use crate::service::sharing::teams::cells_using;
 
 /// The selection of contacts.
 #[derive(Default, Deserialize)]
@@ -77,6 +78,8 @@ pub(crate) struct Contact {
     group_path: String,
     /// The name of the user who created an external user.
     added_by: String,
+    /// The name of a team's owner, if the caller may see that person.
+    owner: String,
     /// True if the caller owns it.
     mine: bool,
     /// True if the caller may rename it.
@@ -95,6 +98,8 @@ pub(crate) struct Contact {
 pub(crate) struct TeamMembers {
     /// The members.
     members: Vec<TeamMember>,
+    /// The cells that have the team as a member, as far as the caller may see them.
+    cells: Vec<CellReference>,
 }
 
 /// A member of a team.
@@ -124,6 +129,13 @@ pub(crate) struct CellReference {
     label: String,
     /// Always ROOM.
     scope: &'static str,
+}
+
+impl CellReference {
+    fn of(cell: &WorkspaceRecord) -> Self {
+        let uuid = record_id(&cell.id).to_string();
+        Self { uuid, slug: cell.slug.clone(), label: cell.label.clone(), scope: "ROOM" }
+    }
 }
 
 /// The cells and teams that connect the caller to another user.
@@ -169,9 +181,13 @@ pub(crate) async fn team_members(Path(uuid): Path<String>, request: RestRequest)
     let viewer = Viewer::calling(&request.caller().await?)?;
     let team = viewer.holder(role_id(&uuid)?)?.filter(|it| matches!(it, RoleHolder::Role(_)));
     let team = team.ok_or_else(|| Failure::not_found("the team"))?;
-    let mut members = run_blocking(move || members_of(&viewer, &team)).await?;
-    members.sort_by_cached_key(|member| member.label.to_lowercase());
-    Ok(answer(TeamMembers { members }))
+    let listed = move || -> Result<TeamMembers, Failure> {
+        let mut members = members_of(&viewer, &team)?;
+        members.sort_by_cached_key(|member| member.label.to_lowercase());
+        let cells = cells_using(&viewer, team.id())?.iter().map(CellReference::of).collect();
+        Ok(TeamMembers { members, cells })
+    };
+    Ok(answer(run_blocking(listed).await?))
 }
 
 /// Returns the cells and teams that connect the caller to another user.
@@ -276,7 +292,12 @@ fn contact(
             (contact.login, contact.group_path) = (shown.login, shown.group_path);
         }
         RoleHolder::Group(_) => contact.group_path = viewer.view.group_path(holder.id())?,
-        RoleHolder::Role(_) => contact.members = members_of(viewer, holder)?.len(),
+        RoleHolder::Role(team) => {
+            contact.members = members_of(viewer, holder)?.len();
+            let owner = rules.owner.filter(|_| team.is_team).map(|id| viewer.holder(id));
+            let owner = owner.transpose()?.flatten();
+            contact.owner = owner.map(|owner| owner.label().to_owned()).unwrap_or_default();
+        }
     }
     Ok(contact)
 }
@@ -319,8 +340,7 @@ fn cells_with(
             _ => viewer.view.grant(member.id(), id)?.as_ref().and_then(bits::of_grant).unwrap_or(0),
         };
         if granted != 0 {
-            let (slug, label) = (cell.slug.clone(), cell.label.clone());
-            shared.push(CellReference { uuid: id.to_string(), slug, label, scope: "ROOM" });
+            shared.push(CellReference::of(cell));
         }
     }
     Ok(shared)

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::Path;
+use http::Uri;
 use serde::{Deserialize, Serialize};
 use skep_metadata::state::policy_groups;
 use skep_metadata::state::rights::gate;
@@ -159,26 +160,40 @@ pub(crate) async fn put_policy_group(request: RestRequest) -> RestResult {
     }
     let group = sent.into_record(caller.view())?;
     super::references::check_new(caller.view(), &group)?;
+    super::in_use::check(caller.view(), &group)?;
     check_new_folders(&caller, &group).await?;
     let stored =
         service.put_policy_group(caller.administer()?, group, &context.continued()).await?;
     Ok(answer(PolicyGroupMessage::of(caller.view(), stored)?))
 }
 
-/// Deletes a policy group, or restores a default one. Grants that name it give nothing afterwards.
+/// Deletes a policy group, or restores a default one. Refused while a grant depends on it.
 #[utoipa::path(
     delete,
     path = "/a/policy/{Uuid}",
     tag = "security",
-    params(("Uuid" = String, Path, description = "the uuid of the policy group")),
-    responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
+    params(
+        ("Uuid" = String, Path, description = "the uuid of the policy group"),
+        ("force" = Option<bool>, Query, description = "grants that name it give nothing afterwards")
+    ),
+    responses(
+        (status = 200, body = DoneResponse),
+        (status = 404, body = RestError),
+        (status = 409, body = RestError)
+    )
 )]
 pub(crate) async fn delete_policy_group(
     Path(uuid): Path<String>,
+    uri: Uri,
     request: RestRequest,
 ) -> RestResult {
     let caller = request.caller().await?;
-    caller.service().delete_policy_group(caller.administer()?, &uuid, caller.context()).await?;
+    let proof = caller.administer()?;
+    if !uri.query().is_some_and(|query| query.split('&').any(|it| it == "force=true")) {
+        let emptied = PolicyGroupRecord { uuid: uuid.clone(), ..PolicyGroupRecord::default() };
+        super::in_use::check(caller.view(), &emptied)?;
+    }
+    caller.service().delete_policy_group(proof, &uuid, caller.context()).await?;
     let fate = if policy_groups::is_default(&uuid) { "reset" } else { "deleted" };
     Ok(answer(DoneResponse { success: true, message: format!("{uuid} was {fate}") }))
 }

@@ -145,6 +145,7 @@ pub(crate) async fn try_cell(request: RestRequest) -> RestResult {
         see_card: preview.seeing_card,
         items: preview.items,
         refused: refused.collect(),
+        teams: preview.teams,
     }))
 }
 

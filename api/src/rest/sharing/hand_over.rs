@@ -18,6 +18,7 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult};
 use crate::request::field_names::check_parameters;
 use crate::service::people::identity::record_id;
+use crate::service::sharing::hand_over::restrictions::{self, HeirRestrictions};
 use crate::service::sharing::hand_over::{HandedOver, Heir, ownerless, preview, run, synced_by};
 
 const NOTHING_TO_END: &str = "a deleted user has no shares to end; name an heir";
@@ -74,14 +75,15 @@ pub(crate) async fn preview_hand_over(
     if let Some(id) = ownerless::deleted_user(caller.view(), &login)? {
         let heir = choice.heir()?.ok_or_else(|| bad(NOTHING_TO_END))?;
         let shares = Box::pin(ownerless::preview(&caller, id, heir.login)).await?;
-        return Ok(report::answer_preview(&shares, BTreeSet::new()));
+        return Ok(report::answer_preview(&shares, BTreeSet::new(), HeirRestrictions::default()));
     }
     let shares = preview(&caller, &login, choice.heir()?).await?;
-    let holders = match choice.heir()? {
-        Some(heir) => Box::pin(synced_by(&caller, &login, heir)).await?,
-        None => BTreeSet::new(),
+    let Some(heir) = choice.heir()? else {
+        return Ok(report::answer_preview(&shares, BTreeSet::new(), HeirRestrictions::default()));
     };
-    Ok(report::answer_preview(&shares, holders))
+    let holders = Box::pin(synced_by(&caller, &login, heir)).await?;
+    let added = Box::pin(restrictions::of_heir(&caller, &login, heir, &shares)).await?;
+    Ok(report::answer_preview(&shares, holders, added))
 }
 
 /// The query of a deletion or a preview.

@@ -220,6 +220,8 @@ pub(crate) struct CellPreviewMessage {
     pub items: usize,
     /// The members that cannot be added.
     pub refused: Vec<RefusedMemberMessage>,
+    /// The teams among the members that the caller does not own.
+    pub teams: Vec<crate::service::sharing::teams::ForeignTeam>,
 }
 
 /// A member that cannot be added.
@@ -370,6 +372,8 @@ pub(crate) struct ListSharesRequest {
     pub subject: String,
     /// Leaves out the shares that the subject does not own.
     pub owned_by_subject: bool,
+    /// Lists instead the cells that the subject may see without being a member.
+    pub only_visible: bool,
     /// Lists the shares of this entry instead.
     pub node_uuid: String,
     /// With `NodeUuid`: also lists the shares and public buckets that contain the entry.

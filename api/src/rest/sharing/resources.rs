@@ -23,8 +23,10 @@ use crate::app::Caller;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
+use crate::request::account::run_blocking;
 use crate::rest::people::policies_of;
 use crate::service::people::identity::record_id;
+use crate::service::sharing::shown_cells::shown_to;
 use crate::service::sharing::{Share, no_share, viewer};
 
 /// Lists the shares that a user owns or is a member of, or the shares of one entry.
@@ -47,8 +49,16 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
         if limit == 0 { limits::SHARES_LISTED } else { limit.min(limits::SHARES_LISTED) };
     let subject = subject_of(&caller, &sent.subject)?;
     let positions = offset..offset.saturating_add(limit);
-    let at_entry = covering::find(&caller, &sent).await?;
+    let mut at_entry = covering::find(&caller, &sent).await?;
     let containing = at_entry.clone().filter(|_| sent.with_above);
+    if sent.only_visible {
+        let asked = subject.clone().filter(|_| at_entry.is_none());
+        let asked =
+            asked.ok_or_else(|| bad("OnlyVisible: ask about one person, and no NodeUuid"))?;
+        let service = caller.service().clone();
+        let view = caller.view().clone();
+        at_entry = Some(run_blocking(move || shown_to(&service, &view, &asked)).await?);
+    }
     let page = find_page(&caller, &sent, at_entry, subject.as_ref(), scope, positions).await?;
     let mut resources = Vec::new();
     let mut memory = caller.service().collected_size();

@@ -33,6 +33,8 @@ pub(crate) struct NewAclRow {
     pub(crate) node: String,
     pub(crate) action: AclAction,
     pub(crate) value: String,
+    /// If there are any, these actions are set in one step, and `action` is the last of them.
+    pub(crate) together: Vec<(AclAction, String)>,
 }
 
 impl NewAclRow {
@@ -120,7 +122,13 @@ impl Service {
             let grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
             let workspace = view.workspace(row.workspace)?.unwrap_or_default();
             let edit = GrantEdit { grant, roots: &workspace.roots };
-            Ok((vec![edit.add(&row, workspace.default_permission())?], 1))
+            let default = workspace.default_permission();
+            let grant = if new.together.is_empty() {
+                edit.add(&row, default)?
+            } else {
+                edit.set(&row, &new.together, default)?
+            };
+            Ok((vec![grant], 1))
         };
         self.change_grants(&proof, plan, context).await?;
         Ok(row)

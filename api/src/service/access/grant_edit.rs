@@ -50,6 +50,28 @@ impl GrantEdit<'_> {
         Ok(self.finish())
     }
 
+    /// Returns the grant with several actions at the entry of `place`. If they give a right and name
+    /// no policy, the policy at that entry is dropped.
+    pub(super) fn set(
+        mut self,
+        place: &AclRow,
+        actions: &[(AclAction, String)],
+        default: Permission,
+    ) -> Result<GrantRecord, Failure> {
+        if actions.iter().all(|(action, _)| *action != AclAction::Policy)
+            && actions.iter().any(|(_, value)| value == "1")
+        {
+            let none = AclRow { action: AclAction::Policy, value: String::new(), ..place.clone() };
+            self.check_single_policy(&none)?;
+            self.grant.policy_group.clear();
+        }
+        for (action, value) in actions {
+            let row = AclRow { action: *action, value: value.clone(), ..place.clone() };
+            self.grant = self.clone().add(&row, default)?;
+        }
+        Ok(self.grant)
+    }
+
     /// Returns the grant without some of its rows.
     pub(super) fn remove(mut self, rows: &[AclRow]) -> GrantRecord {
         for row in rows {

@@ -38,7 +38,7 @@ pub(crate) struct OpenRoom {
     place: Place,
     /// The stamp before which messages are hidden from the caller.
     since: u64,
-    /// The further times that are hidden, if the room's entry has moved.
+    /// The further times that are hidden, if the room's entry has moved or its cell was reopened.
     periods: PastPeriods,
 }
 
@@ -170,7 +170,7 @@ impl OpenRoom {
     ) -> Result<PeopleAnswer, Failure> {
         let after = query.after.map(|after| after.max(self.since));
         let (room, reader) = (Some(self.room.into()), id_bytes(caller.user().0));
-        let periods = Some(self.periods.clone()).filter(|it| !it.periods.is_empty());
+        let periods = Some(self.periods.clone()).filter(|it| *it != PastPeriods::default());
         let query = MessagesQuery { room, after, before: query.before, reader, periods };
         let what = people_query::What::Messages(query);
         let mut page = caller.service().query_people(self.datasource, what).await?;

@@ -212,9 +212,9 @@ impl NoticeReader<'_> {
         }
         let id = record_id(&notice.actor);
         let mut user = self.caller.view().user(id)?;
-        // Unlike a change, a read is visible nowhere else. Its notice must not name a person whom
-        // the watcher is not allowed to see.
-        if notice.kind() == NoticeKind::Read {
+        // Unlike a change, a read or a team's hidden member is visible nowhere else. Its notice must
+        // not name a person whom the reader is not allowed to see.
+        if matches!(notice.kind(), NoticeKind::Read | NoticeKind::JoinedTeam) {
             let known = Viewer::calling(self.caller).and_then(|viewer| viewer.holder(id));
             let is_known = if_allowed(known)?.flatten().is_some();
             user = user.filter(|_| is_known);
@@ -262,6 +262,7 @@ fn wording(kind: NoticeKind) -> (&'static str, &'static str) {
         NoticeKind::Mentioned => ("Mention", "mentioned you in"),
         NoticeKind::Shared => ("Share", "added you to"),
         NoticeKind::ShareChanged => ("Share", "added members to"),
+        NoticeKind::JoinedTeam => ("Share", "joined a team that has access to"),
         NoticeKind::ShareEnded => ("Remove", "moved, deleted or closed what you shared in"),
         NoticeKind::Dropped => ("Create", "uploaded files through"),
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use skep_admission::fair_share::is_short_of_reads;
 use skep_metadata::state::people::{RoleHolder, is_internal};
-use skep_metadata::state::resource_policy::{ObjectAction, Subjects, Visibility};
+use skep_metadata::state::resource_policy::{ObjectAction, Subjects};
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{
     ChangeMembers, NoticeKind, ResourcePolicy, UserRecord, WorkspaceRoot, WorkspaceScope,
@@ -15,6 +15,7 @@ use skep_placement::ids::RecordId;
 use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::roots::{self, Selected};
+use super::teams::{self, ForeignTeam};
 use super::{
     Members, Share, ShareOperation, authorize, bad, delegation, draw_text, forbidden, grants_of,
     propose, viewer,
@@ -62,6 +63,7 @@ pub(crate) struct CellPreview {
     pub(crate) seeing_card: usize,
     pub(crate) items: usize,
     pub(crate) refused: Vec<RefusedMember>,
+    pub(crate) teams: Vec<ForeignTeam>,
 }
 
 /// Creates a cell, or changes `was`. Returns the cell's id.
@@ -284,10 +286,9 @@ fn refused_members(
             }
             Some(RoleHolder::User(_)) => continue,
             Some(_) if *rights == 0 => bad("choose read or write; only a person can be excluded"),
-            Some(RoleHolder::Role(team))
-                if team.is_team && !viewer.may(&Visibility::of_role(team), ObjectAction::Write) =>
-            {
-                forbidden("someone else decides who is in this team; add its people one by one")
+            Some(RoleHolder::Role(team)) if team.is_team => {
+                let Some(why) = teams::refusal(&viewer, cell, team)? else { continue };
+                forbidden(why)
             }
             Some(_) => continue,
         };
@@ -382,7 +383,8 @@ pub(crate) async fn preview(
         cell.record.policies = changed;
     }
     let items = cell.record.roots.len() + usize::from(was.is_none() && request.with_empty_root);
-    let mut preview = CellPreview { items, refused, ..CellPreview::default() };
+    let teams = teams::foreign(&viewer(caller)?, &cell)?;
+    let mut preview = CellPreview { items, refused, teams, ..CellPreview::default() };
     for id in concerned_people(caller, &cell)? {
         let Some(user) = caller.view().user(id)?.filter(|user| !user.disabled) else { continue };
         let subjects = Subjects::of(caller.view(), &user)?;

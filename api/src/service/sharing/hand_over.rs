@@ -13,6 +13,7 @@ pub(crate) mod fates;
 mod locks;
 pub(crate) mod ownerless;
 mod public_buckets;
+pub(crate) mod restrictions;
 
 use std::collections::BTreeSet;
 

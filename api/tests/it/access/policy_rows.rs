@@ -131,3 +131,60 @@ async fn a_personal_cell_ends_if_a_hand_over_could_move_it_out_of_a_rule_on_path
     assert_eq!(read().await, 404);
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_last_rule_that_allows_something_through_a_grant_is_deleted_only_by_force() {
+    let office = Office::with(&["common-files/a"]).await;
+    let Office { node, admin, ana, .. } = &office;
+    node.call_as(admin, "PUT", "/a/acl", only_ana(&office, "one", &ana.id, "common-files/a").await)
+        .await;
+    let group = |logins: &[&str]| {
+        let rule = |login: &&str| {
+            json!({"effect": "allow", "subjects": [format!("user:{login}")],
+            "resources": ["acl"], "actions": ["read"]})
+        };
+        let rules: Vec<Value> = logins.iter().map(rule).collect();
+        json!({"Uuid": "one", "ResourceGroup": "acl", "Policies": rules})
+    };
+    for (logins, status) in
+        [(&["ana", "bob"][..], 200), (&["bob"], 409), (&["ana"], 200), (&[], 409)]
+    {
+        assert_eq!(
+            node.status_as(admin, "PUT", "/a/policy", group(logins)).await,
+            status,
+            "{logins:?}"
+        );
+    }
+    let refused = node.rest(&admin.token, "DELETE", "/a/policy/one", &Value::Null).await;
+    assert_eq!(refused.status, 409);
+    assert!(refused.text().contains("ana (Common Files)"), "{}", refused.text());
+    office.expect(ana, "GET common-files/a 200").await;
+    node.call_as(admin, "DELETE", "/a/policy/one?force=true", Value::Null).await;
+    office.expect(ana, "GET common-files/a 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rights_and_policy_are_set_in_one_step_or_not_at_all() {
+    let office = Office::with(&["common-files/a", "common-files/b"]).await;
+    let Office { node, admin, bob, .. } = &office;
+    let limited = only_ana(&office, "one", &bob.id, "common-files/a").await;
+    let set = async |path: &str, policy: Option<&str>| {
+        let mut actions =
+            vec![json!({"Name": "write", "Value": "0"}), json!({"Name": "read", "Value": "1"})];
+        actions.extend(policy.map(|group| json!({"Name": "policy", "Value": group})));
+        let entry = office.id(path).await;
+        let sent =
+            json!({"RoleID": bob.id, "WorkspaceID": COMMON, "NodeID": entry, "Actions": actions});
+        node.status_as(admin, "PUT", "/a/acl", sent).await
+    };
+    node.call_as(admin, "PUT", "/a/acl", limited).await;
+    assert_eq!(set("common-files/a", Some("missing")).await, 404);
+    assert_eq!(set("common-files/b", None).await, 409, "it would lift the policy on a");
+    office.expect(bob, "GET common-files/a 404").await;
+    assert_eq!(set("common-files/a", None).await, 200);
+    office.expect(bob, "GET common-files/a 200\nPUT common-files/a new 403").await;
+    assert_eq!(set("common-files/a", Some("one")).await, 200);
+    office.expect(bob, "GET common-files/a 404").await;
+    office.node.stop().await;
+}

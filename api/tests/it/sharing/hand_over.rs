@@ -2,6 +2,7 @@
 
 mod fates;
 mod locks;
+mod restrictions;
 
 use serde_json::{Value, json};
 

@@ -89,14 +89,14 @@ async fn editing_a_card_gives_neither_files_nor_members() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn foreign_teams_denied_people_and_hidden_people_cannot_be_added() {
+async fn hidden_teams_denied_people_and_hidden_people_cannot_be_added() {
     let office = Office::open().await;
-    let team = office.node.team(&office.bob, "Bob's", &[&office.ana]).await;
+    let team = office.node.team(&office.bob, "Bob's", &[]).await;
     let hidden = office.node.external(&office.bob, "guest").await;
     office.deny(&office.bob, PLANS).await;
     let mut texts = Vec::new();
     for (role, status) in
-        [(&team, 403), (&office.bob.id, 403), (&hidden.id, 404), (&new_uuid(), 404)]
+        [(&team, 404), (&office.bob.id, 403), (&hidden.id, 404), (&new_uuid(), 404)]
     {
         let request = cell_request("Plans", &[PLANS], &[(role, "r")]);
         let answer = office.node.rest(&office.ana.token, "PUT", "/a/share/cell", &request).await;

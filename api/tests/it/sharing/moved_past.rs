@@ -2,6 +2,7 @@
 
 mod bins;
 mod comments;
+mod reopened;
 
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;

@@ -42,6 +42,12 @@ pub(super) fn run(
             let holder = text(holder);
             output::note(&format!("the desktops of {holder} can lose edits that are still unsent"));
         }
+        for policy in items(&preview["HeirPolicies"]).iter().map(text) {
+            output::note(&format!("the policy {policy:?} binds {heir}, and so all kept shares"));
+        }
+        for share in items(&preview["Narrowed"]).iter().map(text) {
+            output::note(&format!("{heir} has fewer rights in {share:?}, and so will its members"));
+        }
     }
     let answer = if consent.yes {
         // The answer may be lost, and that of a repeat lacks the shares that have passed already.

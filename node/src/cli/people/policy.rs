@@ -97,7 +97,7 @@ pub(in crate::cli) fn run(arguments: &PolicyArguments) -> Result<(), CliError> {
             target.report(&stored, &format!("stored policy group {}", text(&stored["Uuid"])));
         }
         PolicyCommand::Reset { named: NamedPolicyGroup { target, group }, consent } => {
-            let route = format!("/a/policy/{}", encoded(group));
+            let route = format!("/a/policy/{}?force=true", encoded(group));
             let loss = || {
                 target.check_deletion(&route)?;
                 Ok(format!(

@@ -6,6 +6,7 @@ pub(super) mod link;
 pub(super) mod lost_rights;
 pub(super) mod old_grants;
 pub(super) mod policy_group;
+mod reopening;
 pub(super) mod replacement;
 pub(super) mod rights_revision;
 pub(super) mod share;

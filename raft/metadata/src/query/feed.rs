@@ -98,7 +98,7 @@ fn visible_part(
     if sight.reach.is_none() {
         return Ok(Some(change));
     }
-    if change.stamp < sight.since() {
+    if change.stamp < sight.since() || sight.was_closed(change.stamp) {
         return Ok(None);
     }
     if change.entry == EntryId::ROOT.0.as_slice() {

@@ -29,6 +29,7 @@ use prost::Message;
 /// horizon.
 pub(super) fn reaches(sight: &Sight<'_>, at: u64) -> Result<Option<Absence>, StateError> {
     let horizon = read::get(sight.state, &HistoryHorizonKey {})?.unwrap_or(0).max(sight.since());
+    let horizon = horizon.max(sight.reopened_after(at).unwrap_or(0));
     Ok((at < horizon).then(|| Absence { horizon, ..absence(0) }))
 }
 

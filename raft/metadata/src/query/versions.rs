@@ -38,6 +38,7 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
     for version in rows {
         let version = version?;
         match &moved {
+            _ if sight.hides_as_closed(located.entry, &version)? => continue,
             _ if version.ended_in.is_some() && !sight.shows_version(located.entry, &version)? => {
                 continue;
             }

@@ -419,6 +419,8 @@ pub(crate) const RECENT_CHANGES_SEARCHED: usize = 20_000;
 pub(crate) const RIGHTS_CHANGES_PER_SECOND_MAX: u32 = 50;
 /// The maximum number of grants that one command changes.
 pub const GRANTS_CHANGED_MAX: usize = 1_000;
+/// The number of closed periods across which a reopened cell keeps its past.
+pub(crate) const CLOSED_PERIODS_MAX: usize = 8;
 /// The maximum number of grants in a cell.
 pub(crate) const GRANTS_PER_CELL_MAX: u64 = 1_000;
 /// The maximum number of grants in an admin workspace. One command can delete them all.

@@ -10,6 +10,7 @@ use crate::exchange::wire::answer;
 use crate::rest::messages::DoneResponse;
 use crate::service::people::identity::record_id;
 use crate::service::sharing::hand_over::fates::{Ending, Judged};
+use crate::service::sharing::hand_over::restrictions::HeirRestrictions;
 
 /// The result of a hand-over.
 #[derive(Serialize, ToSchema)]
@@ -26,6 +27,16 @@ pub(crate) struct HandOverResponse {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     synced_by: Vec<String>,
+    /// In a preview, the names of the security policies that bind the heir, but not the user. They
+    /// will bind the members of the kept shares too.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    heir_policies: Vec<String>,
+    /// In a preview, the labels of the kept shares in which the heir's grants or denials may leave
+    /// the members fewer rights.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    narrowed: Vec<String>,
 }
 
 /// The shares that a hand-over concerns.
@@ -73,15 +84,31 @@ pub(crate) fn answer_with(message: &str, shares: &[Judged]) -> Response {
     answer(response_of(message, shares))
 }
 
-pub(crate) fn answer_preview(shares: &[Judged], synced_by: BTreeSet<String>) -> Response {
+pub(crate) fn answer_preview(
+    shares: &[Judged],
+    synced_by: BTreeSet<String>,
+    restrictions: HeirRestrictions,
+) -> Response {
     let response = response_of("the hand-over is possible; nothing was changed", shares);
-    answer(HandOverResponse { synced_by: synced_by.into_iter().collect(), ..response })
+    answer(HandOverResponse {
+        synced_by: synced_by.into_iter().collect(),
+        heir_policies: restrictions.policies,
+        narrowed: restrictions.narrowed,
+        ..response
+    })
 }
 
 fn response_of(message: &str, shares: &[Judged]) -> HandOverResponse {
     let SharesReport { kept, ended } = SharesReport::of(shares);
     let done = DoneResponse { success: true, message: message.to_owned() };
-    HandOverResponse { done, kept, ended, synced_by: Vec::new() }
+    HandOverResponse {
+        done,
+        kept,
+        ended,
+        synced_by: Vec::new(),
+        heir_policies: Vec::new(),
+        narrowed: Vec::new(),
+    }
 }
 
 fn reported(Judged { share, owner, fate }: &Judged) -> ReportedShare {

@@ -217,7 +217,7 @@ async fn begin(
     position.source = Some(entry_id(source).to_string());
     position.source_etag = Some(source.etag.clone());
     // A share does not allow reading the state from before the share was created.
-    let since = endpoints.source.reach().map_or(0, |reach| reach.since);
+    let since = endpoints.source.reach().map_or(0, |reach| reach.since.max(reach.shared_at));
     let (from, to) = (endpoints.source.subject(), endpoints.target.subject());
     position.begun_at = stamp.max(since);
     position.at = if is_folder(source) && from.instant() == 0 { position.begun_at } else { 0 };

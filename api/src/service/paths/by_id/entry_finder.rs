@@ -22,7 +22,7 @@ pub(crate) struct ReadableEntry {
     pub place: Place,
     /// True if nothing in that workspace can be hidden from the caller.
     pub hides_nothing: bool,
-    /// The times of its past that the caller may see. There are none if it has never moved.
+    /// The times of its past that the caller may see, if it has moved or its cell was reopened.
     pub periods: PastPeriods,
 }
 
@@ -41,7 +41,7 @@ impl ReadableEntry {
 
     /// Returns the stamp before which everything about the entry is hidden from the caller.
     pub(crate) fn since(&self) -> u64 {
-        let of_share = self.place.root_record().shared_at.max(self.entry.visible_since);
+        let of_share = self.place.root_record().first_shared_at().max(self.entry.visible_since);
         if self.periods.periods.is_empty() { of_share } else { 0 }
     }
 
@@ -57,6 +57,8 @@ impl ReadableEntry {
         let Some(entry) = if_allowed(found)? else { return Ok(None) };
         let Ok(id) = EntryId::try_from(entry.entry.as_ref()) else { return Ok(None) };
         let periods = if_allowed(Box::pin(periods(caller, &place, &entry)).await)?;
+        let closed = place.root_record().closed_periods();
+        let periods = periods.map(|periods| PastPeriods { closed, ..periods });
         Ok(periods.map(|periods| Self { id, entry, place, hides_nothing, periods }))
     }
 }

@@ -186,6 +186,22 @@ impl Parties<'_> {
         })
     }
 
+    /// Returns true if the heir's grants or denials may take a right from a share's members.
+    pub(super) async fn may_narrow(self, share: &WorkspaceRecord) -> Result<bool, Failure> {
+        let succession = Succession::new(self.view, self.user, self.heir);
+        for root in &share.roots {
+            if let Some(mut around) = self.surroundings(share, root).await?
+                && succession.may_narrow(share, root, &around)?
+            {
+                around.contained = self.contained(root).await?;
+                if succession.may_narrow(share, root, &around)? {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
     /// Locates a root. Returns `None` if it has left the user's home, or has spent a time in the
     /// heir's. The hand-over could make the share show it, or that time, again.
     async fn surroundings(
@@ -236,7 +252,7 @@ impl Parties<'_> {
         };
         let mut places = page.found.pop().unwrap_or_default().places;
         let _present = places.pop();
-        let shown = places.iter().filter(|place| place.left_at > root.shared_at);
+        let shown = places.iter().filter(|place| place.left_at > root.first_shared_at());
         let chains = shown.map(|place| {
             let above = place.ancestors.as_chunks().0.iter().copied().map(EntryId);
             above.chain([entry_of(&root.entry)]).collect()

@@ -8,7 +8,12 @@ use crate::rest::socket::{Server, receive, send};
 use crate::sharing::{Office, PLANS};
 
 /// Joins the room of a file, posts the comment if there is one, and returns the room's history.
-async fn comments(office: &Office, who: &Person, path: &str, new: Option<&str>) -> Vec<String> {
+pub(super) async fn comments(
+    office: &Office,
+    who: &Person,
+    path: &str,
+    new: Option<&str>,
+) -> Vec<String> {
     let uuid = office.uuid(path).await;
     let server = Server::start(&office.node).await;
     let mut socket = server.connect("/ws/chat").await;

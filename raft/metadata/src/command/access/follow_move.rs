@@ -49,6 +49,8 @@ fn share(
         entry: command.successor.clone(),
         name: root.name.clone(),
         shared_at: root.shared_at.max(new.shared_at),
+        // The gateway has judged the former places only since `shared_at`.
+        open_before: Vec::new(),
         ..new.clone()
     };
     workspace::write(transaction, share, Some(was)).map(|_created| ())

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use prost::Message;
 use skep_placement::ids::{EntryId, RecordId};
 
-use super::{grant, link, rights_revision, workspace};
+use super::{grant, link, reopening, rights_revision, workspace};
 use crate::command::accounts::user;
 use crate::command::compare_and_set;
 use crate::keys::{
@@ -78,6 +78,9 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
     link::prepare(&mut share, was.as_ref(), &command.resumed)?;
     if was.as_ref().is_none_or(|was| was.encoded_len() < share.encoded_len()) {
         check_size(transaction, &share)?;
+    }
+    if let Some(was) = &was {
+        reopening::carry_past(transaction, was, &mut share, &command.resumed);
     }
     let created = workspace::write(transaction, share.clone(), was)?;
     replace_grants(transaction, &share, &command.grants)?;
@@ -296,6 +299,7 @@ pub(crate) fn change_members(
     // A manager who is removed and invited again is an ordinary member.
     let excludes = |id: &Bytes| command.put.iter().any(|put| put.user == *id && put.rights() == 0);
     cell.managers.retain(|id| !command.remove.contains(id) && !excludes(id));
+    reopening::carry_past(transaction, &cell.clone(), &mut cell, &[]);
     // Update `changed_at`, so that a concurrent `PutShare` that still has the old member list fails
     // its compare-and-set.
     transaction.put(&key, &WorkspaceRecord { changed_at: transaction.stamp(), ..cell });

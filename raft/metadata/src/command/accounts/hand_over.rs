@@ -137,6 +137,7 @@ fn close(share: &mut WorkspaceRecord, now: u64) {
     if !(1..now).contains(&share.access_end) {
         share.access_end = now;
     }
+    share.roots.iter_mut().for_each(|root| root.open_before.clear());
 }
 
 fn give(

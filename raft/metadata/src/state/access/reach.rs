@@ -13,6 +13,7 @@
 //!   name cannot be used for a new entry.
 
 mod checks;
+mod closed_periods;
 mod file_checks;
 mod file_rules;
 pub(crate) mod former_places;
@@ -116,7 +117,8 @@ pub(crate) fn in_force<'a>(
     if !is_open {
         return Ok(Some(Cow::Borrowed(&CLOSED)));
     }
-    Ok(Some(match former_places::returned_at(state, reach)? {
+    let revived_at = closed_periods::revived_at(state, reach)?;
+    Ok(Some(match former_places::returned_at(state, reach)?.max(revived_at) {
         Some(since) => Cow::Owned(Reach { since, ..reach.clone() }),
         None => Cow::Borrowed(reach),
     }))

@@ -22,7 +22,9 @@ pub(crate) fn had_version(
         if key.until.0 <= sight.since() {
             break;
         }
-        if record.was.is_some_and(|was| {
+        // A client may hold the version that was current when its cell ended, but no later one.
+        let is_hidden = |it: u64| sight.was_closed(it) && sight.was_closed(key.until.0);
+        if record.was.filter(|was| !is_hidden(was.changed_at)).is_some_and(|was| {
             was.version.as_ref() == version && was.entry.as_ref() == located.entry.0.as_slice()
         }) {
             return Ok(true);

@@ -5,7 +5,7 @@
 //! the heir has every restriction of the owner that could bind it, in any request and at any past
 //! instant that it shows. In case of doubt, the share does not qualify.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
@@ -120,6 +120,48 @@ impl<'a> Succession<'a> {
         let unlimited = Layer { rights: bits::ALL, at: Vec::new(), ..before.clone() };
         let must_close = comparison.may_gain(before, &unlimited);
         Ok(Prospect { obstacle: Some(obstacle), must_close })
+    }
+
+    /// Returns the policy groups that restrict the heir but not the owner, everywhere or through a
+    /// grant on one of `workspaces`.
+    ///
+    /// # Errors
+    /// [`StateError`] if the state cannot be read.
+    pub fn added_policies(
+        &self,
+        workspaces: &[WorkspaceRecord],
+    ) -> Result<BTreeSet<String>, StateError> {
+        let owner = Person::of_user(self.view, self.owner)?;
+        let heir = Person::of_user(self.view, self.heir)?;
+        let mut groups = Rules::of(self.view)?.bind_only(&heir, &owner);
+        for workspace in workspaces {
+            let of_owner = cache::grants(self.view, self.owner, workspace)?;
+            for grant in cache::grants(self.view, self.heir, workspace)?.iter() {
+                let group = &grant.policy_group;
+                if !group.is_empty() && of_owner.iter().all(|it| it.policy_group != *group) {
+                    groups.insert(group.clone());
+                }
+            }
+        }
+        Ok(groups)
+    }
+
+    /// Returns true if the heir's grants or denials may take a right from a share's members.
+    ///
+    /// # Errors
+    /// [`StateError`] if the state cannot be read.
+    pub fn may_narrow(
+        &self,
+        share: &WorkspaceRecord,
+        root: &WorkspaceRoot,
+        around: &Surroundings,
+    ) -> Result<bool, StateError> {
+        let of_owner = self.layers(self.owner, root)?;
+        let of_heir = self.layers(self.heir, root)?;
+        let Some((before, after)) = of_owner.first().zip(of_heir.first()) else { return Ok(false) };
+        let mut backwards = Comparison::new(root, around, self.rights_given(share)?);
+        std::mem::swap(&mut backwards.chain_before, &mut backwards.chain_after);
+        Ok(backwards.may_gain(after, before))
     }
 
     /// Returns the layers by which `user` would limit a share, if all conditions on requests

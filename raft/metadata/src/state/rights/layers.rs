@@ -139,7 +139,8 @@ impl<'a> Evaluation<'a> {
                 return Ok(Err(Denial::Ended));
             }
             let is_cell = workspace.scope() == WorkspaceScope::Room;
-            layers.reach.since = if is_cell { root.shared_at } else { PRESENT_ONLY };
+            layers.reach.since = if is_cell { root.first_shared_at() } else { PRESENT_ONLY };
+            layers.reach.closed = root.closed_periods();
             layers.reach.share_root = root.entry.clone();
             layers.reach.ends_at = workspace.access_end;
             if self.view.level()? >= Level::TWO {

@@ -44,6 +44,8 @@ pub fn past_roots(
             // What has left a share before a hand-over was in the home of its former owner.
             for owner_home in root.former_homes.iter().chain([&root.from_root]) {
                 let mut reach = layers.reach.clone();
+                // Only a request through the cell itself hides its closed periods.
+                reach.since = reach.closed.drain(..).fold(reach.since, |all, it| all.max(it.until));
                 let bound = reach.layers.iter_mut().filter(|it| it.within == root.from_root);
                 bound.for_each(|layer| layer.within.clone_from(owner_home));
                 let root = PastRoot { reach: Some(reach), ..past.clone() };

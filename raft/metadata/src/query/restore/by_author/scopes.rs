@@ -169,7 +169,7 @@ impl<'a> UndoScopes<'a> {
         at: u64,
     ) -> Result<u32, StateError> {
         let sight = self.sight(root);
-        if at < sight.since() || !place.is_in_tree() {
+        if at < sight.since() || sight.was_closed(at) || !place.is_in_tree() {
             return Ok(0);
         }
         Ok(sight.former_member(&sight.along(&place.chain)?, &place.name, record, at)?.rights)

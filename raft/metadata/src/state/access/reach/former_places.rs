@@ -85,6 +85,13 @@ pub(super) fn entered_at(
     Ok(last.map_or(0, |place| place.left_at))
 }
 
+/// Returns the stamp at which an entry last moved, alone or with a folder above it, or else 0.
+pub(super) fn last_moved_at(state: &dyn ReadState, entry: EntryId) -> Result<u64, StateError> {
+    let Some(located) = path::locate(state, entry)? else { return Ok(u64::MAX) };
+    let (earlier, here) = collect_all(state, entry, &located.chain)?;
+    Ok(earlier.iter().chain(&here).map(|place| place.left_at).max().unwrap_or(0))
+}
+
 /// Returns the places to store for an entry that moves into another folder at `stamp`.
 pub(crate) fn after_move(
     state: &dyn ReadState,

@@ -98,7 +98,7 @@ impl<'a> Sight<'a> {
         }
         let has_moved = !Itinerary::of(self.state, entry)?.stays.is_empty();
         let whole = PastPeriod { until: u64::MAX, since: self.since_of(entry)? };
-        Ok(PastPeriods { periods: Vec::from_iter(has_moved.then_some(whole)) })
+        Ok(PastPeriods { periods: Vec::from_iter(has_moved.then_some(whole)), closed: Vec::new() })
     }
 
     /// Returns true if a member of a recycle bin was deleted before the bin moved, in a place that
@@ -177,7 +177,7 @@ impl MovedPast<'_> {
             }
         }
         periods.push(PastPeriod { until: u64::MAX, since: self.since });
-        Ok(PastPeriods { periods })
+        Ok(PastPeriods { periods, closed: Vec::new() })
     }
 
     /// Returns the stamp after which the caller may see what ended during a stay.
@@ -287,5 +287,6 @@ impl PastPeriods {
     pub fn shows(&self, stamp: u64) -> bool {
         let period = self.periods.iter().find(|period| stamp <= period.until);
         period.is_none_or(|period| stamp > period.since)
+            && !self.closed.iter().any(|closed| (closed.from..=closed.until).contains(&stamp))
     }
 }

@@ -141,6 +141,7 @@ impl<'a> Sight<'a> {
             trail.is_bin |= record.unlinked_at != 0 && !record.recycled_from.is_empty();
             self.extend(&mut trail, *entry, (&record.name, record.can_be_bin()), 0)?;
             trail.is_too_old |= (1..self.since()).contains(&record.unlinked_at);
+            trail.is_too_old |= self.was_closed(record.unlinked_at);
         }
         Ok(self.judged(trail))
     }
@@ -252,7 +253,8 @@ impl<'a> Sight<'a> {
         // Hide entries that were recycled before the earliest time that the caller may see. Use
         // `changed_at` for this, because an entry that has since left the bin no longer records
         // when it was recycled.
-        if at != 0 && folder.is_bin && (1..=self.since()).contains(&current.changed_at) {
+        let is_hidden = |stamp| (1..=self.since()).contains(&stamp) || self.was_closed(stamp);
+        if at != 0 && folder.is_bin && is_hidden(current.changed_at) {
             (trail.is_too_old, trail.rights) = (true, 0);
         }
         if let Some(entry) = trail.chain.last().filter(|_| at != 0) {
@@ -296,6 +298,7 @@ impl<'a> Sight<'a> {
                 if record.deleted_at == 0 { record.created_at } else { record.deleted_at };
             // The steps of a batch share a stamp, so one at that instant may have come before.
             trail.is_too_old |= (1..=self.since_along(&trail.chain)?).contains(&deleted_at);
+            trail.is_too_old |= self.was_closed(deleted_at);
             trail.is_too_old |= self.hides_recycled(trail, (entry, &record), deleted_at)?;
             if !record.recycled_as.is_empty() {
                 trail.deleted_path = Some(record.recycled_as);
@@ -428,6 +431,9 @@ impl<'a> Sight<'a> {
         entry: EntryId,
         version: &VersionRecord,
     ) -> Result<bool, StateError> {
+        if self.hides_as_closed(entry, version)? {
+            return Ok(false);
+        }
         if let Some(place) = &version.ended_in {
             let is_shown = !self.hides_draft(version);
             return Ok(is_shown && self.shows_foreign_draft(entry, version, place)?);

@@ -105,6 +105,22 @@ impl Rules {
         })
     }
 
+    /// Returns the groups with a rule that denies something to `heir`, but not to `owner`.
+    pub(crate) fn bind_only(&self, heir: &Person, owner: &Person) -> BTreeSet<String> {
+        let bans = self.files.iter().filter(|it| !it.allows && it.names(heir) && !it.names(owner));
+        bans.map(|rule| rule.group.clone()).collect()
+    }
+
+    /// Returns true if a group has a rule that allows something through a grant of `person`, or
+    /// with `None` through a grant of anybody.
+    #[must_use]
+    pub fn allow_on_grant(&self, group: &str, person: Option<&Person>) -> bool {
+        let mut rules = self.files.iter().filter(|it| it.allows && it.group == group);
+        rules.any(|it| {
+            it.covers("acl") && (it.names_grants || person.is_none_or(|who| it.names(who)))
+        })
+    }
+
     /// Returns true if the group that a grant names has a rule for only one of two people.
     pub(crate) fn tell_apart(&self, group: &str, one: &Person, other: &Person) -> bool {
         let mut rules = self.files.iter().filter(|rule| rule.group == group && !rule.names_grants);
