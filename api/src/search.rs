@@ -44,10 +44,10 @@ mod text_turns;
 mod tree_reader;
 mod words;
 
-pub(crate) use gateway::ChosenIndexes;
+pub(crate) use gateway::{ChosenIndexes, indexed_text_end};
 use group_index::GroupIndex;
 use holders::IndexHolders;
-pub(crate) use index::{SearchHit, SubtreeKey, reveals_text};
+pub(crate) use index::{SearchHit, SubtreeKey, TextEnd, reveals_text};
 use keeper::IndexKeeper;
 pub(crate) use passage::Passage;
 pub(crate) use request::{HiddenSubtrees, SearchScope, SearchTerms, extension_of, tags_of};

@@ -7,8 +7,11 @@ use image::metadata::Orientation;
 use serde::{Deserialize, Serialize};
 
 use crate::limits::TEXT_BYTES_MAX;
+use crate::text::CUT_MARK;
 
+mod html;
 pub mod limits;
+mod mail;
 mod number_format;
 mod office;
 mod pdf;
@@ -18,7 +21,7 @@ pub mod workbook;
 
 pub use self::picture::tiff::page::TiffPage;
 
-/// The result to derive from a file.
+/// The result to derive from a file. A text ends with [`CUT_MARK`] if the file has more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Conversion {
@@ -26,6 +29,12 @@ pub enum Conversion {
     OfficeText,
     /// The beginning of a PDF document's text, in UTF-8.
     PdfText,
+    /// The beginning of the text that a browser shows of a page, in UTF-8.
+    HtmlText,
+    /// The beginning of the text that a mail program shows of a mail, in UTF-8.
+    MailText,
+    /// The same for all mails of an mbox file.
+    MailboxText,
     /// A JPEG or PNG image that fits a square of this many pixels.
     Thumbnail(u32),
 }
@@ -40,12 +49,18 @@ impl Conversion {
             }
             Self::OfficeText => office::text(&source),
             Self::PdfText => pdf::text(source),
+            Self::HtmlText => html::text(&html::decode(&source, None)),
+            Self::MailText => Some(mail::text(&source)),
+            Self::MailboxText => Some(mail::mailbox_text(&source)),
             Self::Thumbnail(pixels) => {
                 return picture::scale(source.into(), pixels, None).unwrap_or_default();
             }
         };
         let mut text = text.unwrap_or_default();
-        text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+        if text.len() > TEXT_BYTES_MAX {
+            text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+            text.push(CUT_MARK);
+        }
         text.into_bytes()
     }
 }

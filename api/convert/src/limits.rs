@@ -1,13 +1,16 @@
 //! The bounds on what one conversion reads and produces.
 
 /// The amount of a document's text that is indexed.
-pub const TEXT_BYTES_MAX: usize = 256 << 10;
+pub const TEXT_BYTES_MAX: usize = 4 << 20;
 
 /// The amount of a file from which its encoding is guessed.
 pub const ENCODING_SAMPLE_BYTES: usize = 64 << 10;
 
 /// The amount of an office document's markup that is unpacked.
-pub(crate) const OFFICE_MARKUP_BYTES_MAX: u64 = 16 << 20;
+pub(crate) const OFFICE_MARKUP_BYTES_MAX: u64 = 32 << 20;
+
+/// The number of a page's tags that are parsed. Each can take 400 bytes of memory.
+pub(crate) const HTML_TAGS_MAX: usize = 500_000;
 
 /// The number of times that the bytes of an office document may be read while it is unpacked.
 pub(crate) const OFFICE_PASSES_MAX: usize = 5;

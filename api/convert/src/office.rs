@@ -3,6 +3,7 @@
 use std::io::{self, Cursor, Read, Seek, SeekFrom};
 
 use crate::limits;
+use crate::text::CUT_MARK;
 
 mod cells;
 mod markup;
@@ -32,9 +33,11 @@ const TEXT_MEMBERS: [&str; 18] = [
 
 pub(super) fn text(bytes: &[u8]) -> Option<String> {
     let markup = office_markup(bytes)?;
+    let is_cut = markup.len() as u64 >= limits::OFFICE_MARKUP_BYTES_MAX;
     let markup = String::from_utf8_lossy(&markup);
     let mut text = markup::without_markup(&markup);
     cells::push_shown(&markup, &mut text);
+    text.extend(is_cut.then_some(CUT_MARK));
     Some(text)
 }
 

@@ -39,9 +39,10 @@ pub(super) fn text(bytes: Vec<u8>) -> Option<String> {
         reader.read(page.operations(), page.resources(), 0);
         annotations::read(&mut reader, page);
     }
+    let is_cut = reader.is_full() || reader.is_exhausted();
     reader.repeat_hyphenated_words();
     // This takes ligatures apart.
-    Some(reader.text.nfkc().collect())
+    Some(reader.text.nfkc().chain(is_cut.then_some(crate::text::CUT_MARK)).collect())
 }
 
 /// An affine transformation, in the order of PDF's operands.

@@ -11,6 +11,9 @@ use crate::limits::ENCODING_SAMPLE_BYTES;
 /// The byte order mark.
 pub const BOM: &str = "\u{feff}";
 
+/// The end of an extracted text that is only a beginning. Unicode reserves it for such uses.
+pub const CUT_MARK: char = '\u{fdd0}';
+
 /// The part of a file that some bytes are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TextExtent {
@@ -38,6 +41,16 @@ pub struct TextEncoding(&'static Encoding);
 pub fn decode_unicode(bytes: &[u8]) -> Option<String> {
     let (text, _encoding, is_malformed) = UTF_8.decode(bytes);
     (!is_malformed).then(|| text.into_owned())
+}
+
+/// Decodes a text whose encoding `label` may name. Labels are often wrong, so a byte order mark
+/// and valid UTF-8 take precedence.
+pub(crate) fn decode_labelled(bytes: &[u8], label: Option<&str>) -> String {
+    let is_utf8 = !bytes.is_ascii() && std::str::from_utf8(bytes).is_ok();
+    let label = label.filter(|_| !is_utf8 && Encoding::for_bom(bytes).is_none());
+    let named = label.and_then(TextEncoding::named);
+    let encoding = named.or_else(|| TextEncoding::detect(bytes, TextExtent::Beginning));
+    encoding.map(|encoding| encoding.decode(bytes, TextExtent::Beginning)).unwrap_or_default()
 }
 
 impl TextEncoding {

@@ -58,6 +58,7 @@ calls! {
     super::files::deletion => delete_file;
     super::files::downloads => get_file;
     super::files::listing => list recent usage;
+    super::files::indexed_text => show;
     super::files::locks => list delete;
     super::files::namespaces => list update tags add_tag remove_tags;
     super::files::nodes => list;

@@ -6,6 +6,7 @@ pub(crate) mod changes;
 pub(crate) mod deletion;
 pub(crate) mod downloads;
 pub(crate) mod entry;
+pub(crate) mod indexed_text;
 pub(crate) mod listing;
 pub(crate) mod locks;
 pub(crate) mod namespaces;

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 use super::group_index::{GroupIndex, IndexState};
 use super::index::SearchIndex;
 use super::passage::PassageFinder;
-use super::{Passage, Search, SearchHit, SearchScope, SearchTerms, SubtreeKey};
+use super::{Passage, Search, SearchHit, SearchScope, SearchTerms, SubtreeKey, TextEnd};
 use super::{limits, on_blocking_thread};
 use crate::request::account;
 use crate::service::Service;
@@ -43,13 +43,15 @@ pub(super) enum IndexQuestion {
         terms: Box<SearchTerms>,
         versions: Vec<(SubtreeKey, Vec<u8>)>,
     },
+    /// Asks where the index ends in the text of a version. It starts no index.
+    TextEnd(SubtreeKey, Vec<u8>),
 }
 
 impl IndexQuestion {
     fn time_max(&self) -> Duration {
         limits::HOLDER_WAIT
             + match self {
-                Self::State | Self::Build => Duration::ZERO,
+                Self::State | Self::Build | Self::TextEnd(..) => Duration::ZERO,
                 Self::CatchUp { .. } => limits::CATCH_UP_WAIT,
                 Self::Find { .. } | Self::Passages { .. } => limits::TURN_WAIT,
             }
@@ -64,6 +66,7 @@ pub(super) struct IndexAnswer {
     pub(super) is_current: bool,
     pub(super) hits: Vec<SearchHit>,
     pub(super) passages: Vec<(SubtreeKey, Passage)>,
+    pub(super) text_end: Option<TextEnd>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -118,12 +121,17 @@ impl Search {
                     .is_some_and(|done| done.has_all_names && (done.has_all_texts || !with_texts));
             }
             IndexQuestion::Find { terms, scopes, count } => {
-                let find = move |index: &SearchIndex| index.find(&terms, &scopes, count);
+                let find =
+                    move |index: &SearchIndex| index.find_with_former(&terms, &scopes, count);
                 answer.hits = self.in_turn(&group, account, find).await?;
             }
             IndexQuestion::Passages { terms, versions } => {
                 let find = move |index: &SearchIndex| passages_in(index, &terms, versions);
                 answer.passages = self.in_turn(&group, account, find).await?;
+            }
+            IndexQuestion::TextEnd(key, version) => {
+                let find = move |index: &SearchIndex| index.text_end(key, &version);
+                answer.text_end = self.in_turn(&group, account, find).await?;
             }
         }
         Some(answer)
@@ -163,8 +171,8 @@ fn passages_in(
         if started.elapsed() > limits::PASSAGES_TIME {
             break;
         }
-        let text = index.text_of(key, &version)?.unwrap_or_default();
-        passages.extend(finder.find(&text).map(|passage| (key, passage)));
+        let passage = index.find_in_text(key, &version, &|piece: &str| finder.find(piece))?;
+        passages.extend(passage.map(|passage| (key, passage)));
     }
     Ok(passages)
 }

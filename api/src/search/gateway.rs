@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::calls::{IndexAddress, IndexQuestion};
 use super::group_index::IndexState;
 use super::holders::IndexHolders;
-use super::{Passage, SearchHit, SearchScope, SearchTerms, SubtreeKey, limits};
+use super::{Passage, SearchHit, SearchScope, SearchTerms, SubtreeKey, TextEnd, limits};
 use crate::app::{App, Caller};
 
 /// The indexes that answer one search.
@@ -94,6 +94,24 @@ impl ChosenIndexes {
         }
         passages
     }
+}
+
+/// Returns the point at which an index leaves off in the text of a version, if one does.
+pub(crate) async fn indexed_text_end(
+    caller: &Caller,
+    key: SubtreeKey,
+    version: &[u8],
+) -> Result<Option<TextEnd>, Failure> {
+    let app = caller.app();
+    let holders = app.search().holders(caller.view())?;
+    let mut calls = Vec::new();
+    for &node in holders.of(key.datasource) {
+        let address = IndexAddress { node, datasource: key.datasource };
+        let question = IndexQuestion::TextEnd(key, version.to_vec());
+        calls.push(app.search().ask(app.service(), address, question));
+    }
+    let ends = join_all(calls).await.into_iter().filter_map(|answer| answer.text_end);
+    Ok(ends.min_by_key(|end| end.bytes))
 }
 
 /// The choice among the indexes of one group.

@@ -3,42 +3,45 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_cipher::DiskKey;
 use skep_metadata::wire::meta::v1::EntryKind;
 use skep_placement::ids::{DatasourceId, EntryId};
-use tantivy::collector::DocSetCollector;
-use tantivy::directory::MmapDirectory;
-use tantivy::indexer::IndexWriterOptions;
-use tantivy::query::TermQuery;
+use tantivy::indexer::{IndexWriterOptions, UserOperation};
 use tantivy::schema::IndexRecordOption::{Basic, WithFreqsAndPositions};
 use tantivy::schema::{
-    FAST, Field, INDEXED, STORED, STRING, Schema, TextFieldIndexing, TextOptions, Value,
+    FAST, Field, INDEXED, STORED, STRING, TextFieldIndexing, TextOptions, Value,
 };
 use tantivy::{Index, IndexReader, IndexWriter, ReloadPolicy, TantivyDocument, TantivyError, Term};
 
 use super::limits;
 use super::request::{SearchScope, SearchTerms, extension_of};
+use super::text::DueTexts;
 use super::text_turns::TextAccount;
 use super::words::spell_out;
 
 mod candidates;
 mod columns;
 mod document_set;
+mod editions;
 mod encrypted_directory;
 mod folders;
 mod matching;
 mod segment_search;
+mod texts;
 mod tokens;
 
 use columns::OpenColumns;
+use editions::IndexFields;
+pub(super) use editions::{FORMER_SUFFIX, former_folder};
 use encrypted_directory::EncryptedDirectory;
 use folders::NamedFolders;
 use matching::MatchClass;
 use segment_search::{BestMatches, SegmentSearch};
+pub(crate) use texts::TextEnd;
 use tokens::TermSplitter;
 
 /// The names of the numeric columns.
@@ -117,6 +120,8 @@ pub(super) struct IndexedEntry {
     /// The id of the version's author. It is empty for a folder.
     pub(super) author: Bytes,
     pub(super) text: String,
+    /// True if `text` is only the beginning.
+    pub(super) is_cut: bool,
     /// The time in microseconds from which to read the text, or `None` if `text` is final.
     pub(super) text_due: Option<u64>,
     /// The account that is charged for reading the text, if it is due.
@@ -148,6 +153,8 @@ pub(super) struct SearchIndex {
     columns: OpenColumns,
     /// The writer with its threads, or `None` while the index is idle.
     writer: Mutex<Option<IndexWriter>>,
+    /// The index of an earlier release, until this one is complete.
+    former: Mutex<Option<Arc<Self>>>,
     key: Field,
     version: Field,
     /// The keys of the entry and of all folders above it.
@@ -156,9 +163,15 @@ pub(super) struct SearchIndex {
     name_words: Field,
     tags: Field,
     tag_words: Field,
-    /// The words of the text. The text itself is stored too, for passages.
+    /// The words of the text.
     text: Field,
     text_starts: Field,
+    /// A piece of the text, for passages.
+    text_piece: Field,
+    /// The counterpart of `within` for the further pieces of a text.
+    pieces_within: Field,
+    /// A [`TextEnd`], if the text is only a beginning.
+    text_end: Field,
     extension: Field,
     author: Field,
     /// The entry's kind, its whole name and tags, and [`UNREAD`] if that applies.
@@ -177,20 +190,23 @@ impl fmt::Debug for SearchIndex {
 }
 
 impl SearchIndex {
-    /// Opens or creates the index, and verifies its checksums.
-    pub(super) fn open(folder: &Path, disk_key: Option<&DiskKey>) -> tantivy::Result<Self> {
+    /// Opens or creates the files of one index, and verifies their checksums.
+    fn with_fields(
+        mut schema: IndexFields,
+        folder: &Path,
+        disk_key: Option<&DiskKey>,
+    ) -> tantivy::Result<Self> {
         let split = |(tokenizer, _): (&str, TermSplitter), detail| {
             let indexing = TextFieldIndexing::default().set_tokenizer(tokenizer);
             let indexing = indexing.set_index_option(detail).set_fieldnorms(false);
             TextOptions::default().set_indexing_options(indexing)
         };
         let [grams, whole, words, starts] = SPLITTERS;
-        let mut schema = Schema::builder();
         let key = schema.add_bytes_field("key", INDEXED | STORED);
         let version = schema.add_bytes_field("version", STORED);
         let within = schema.add_bytes_field("within", INDEXED | STORED);
         let author = schema.add_bytes_field("author", INDEXED);
-        let text = schema.add_text_field("text", split(words, WithFreqsAndPositions).set_stored());
+        let text = schema.add_text_field("text", split(words, WithFreqsAndPositions));
         let text_starts = schema.add_text_field("text_starts", split(starts, Basic));
         let [name, tags] = ["name", "tags"]
             .map(|field| schema.add_text_field(field, split(grams, WithFreqsAndPositions)));
@@ -202,25 +218,21 @@ impl SearchIndex {
             [SIZE, MTIME, TEXT_DUE, ACCOUNT].map(|field| schema.add_u64_field(field, FAST));
         let stored_at = schema.add_u64_field(STORED_AT, FAST);
         schema.add_bytes_field(super::text::TEXT_EDITION, STORED);
-        let index = open_or_replace(folder, &schema.build(), disk_key)?;
-        let damaged = match disk_key {
-            Some(disk_key) => EncryptedDirectory::open(folder, disk_key)?.find_damage(&index)?,
-            None => index.validate_checksum()?.into_iter().min(),
-        };
-        if let Some(file) = damaged {
-            return Err(TantivyError::InternalError(format!("{} is damaged", file.display())));
-        }
+        let text_piece = schema.add_text_field("text_piece", STORED);
+        let pieces_within = schema.add_bytes_field("pieces_within", INDEXED);
+        let text_end = schema.add_bytes_field("text_end", STORED);
+        let index = verified(schema.open(folder, disk_key)?, folder, disk_key)?;
         for (name, splitter) in SPLITTERS {
             index.tokenizers().register(name, splitter);
         }
-        let writer = Mutex::new(None);
         let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual);
         let reader = reader.doc_store_cache_num_blocks(limits::CACHED_BLOCKS).try_into()?;
         Ok(Self {
             index,
             reader,
             columns: OpenColumns::default(),
-            writer,
+            writer: Mutex::new(None),
+            former: Mutex::new(None),
             key,
             version,
             within,
@@ -230,6 +242,9 @@ impl SearchIndex {
             tag_words,
             text,
             text_starts,
+            text_piece,
+            pieces_within,
+            text_end,
             extension,
             author,
             marks,
@@ -246,10 +261,11 @@ impl SearchIndex {
         Ok(self.index.load_metas()?.payload)
     }
 
-    /// Returns the number of documents that take room, including deleted ones that await a merge.
+    /// Returns the number of entries that take room, including deleted ones that await a merge.
     pub(super) fn stored_documents(&self) -> u64 {
         let searcher = self.reader.searcher();
-        searcher.segment_readers().iter().map(|segment| u64::from(segment.max_doc())).sum()
+        let all = searcher.segment_readers().iter().map(|segment| u64::from(segment.max_doc()));
+        all.sum::<u64>().saturating_sub(self.stored_pieces(&searcher))
     }
 
     /// Applies the updates and stores the feed positions, atomically.
@@ -259,10 +275,13 @@ impl SearchIndex {
         let writer = open.insert(writer);
         for update in updates {
             match update {
-                IndexUpdate::Remove(key) => writer.delete_term(term_of(self.within, *key)),
+                IndexUpdate::Remove(key) => {
+                    writer.delete_term(term_of(self.pieces_within, *key));
+                    writer.delete_term(term_of(self.within, *key))
+                }
                 IndexUpdate::Put(entry) => {
                     writer.delete_term(term_of(self.key, entry.hit.key));
-                    writer.add_document(self.document(entry))?
+                    writer.run(self.documents(entry)?.into_iter().map(UserOperation::Add))?
                 }
             };
         }
@@ -309,7 +328,6 @@ impl SearchIndex {
         for (fields, words) in [
             ([self.name, self.name_words], &indexed.name),
             ([self.tags, self.tag_words], &indexed.tags),
-            ([self.text, self.text_starts], &indexed.text),
         ] {
             for field in fields {
                 document.add_text(field, words);
@@ -332,7 +350,7 @@ impl SearchIndex {
         document.add_u64(self.size, indexed.size);
         document.add_u64(self.mtime, indexed.mtime);
         document.add_u64(self.stored_at, indexed.stored_at);
-        document.add_u64(self.text_due, indexed.text_due.unwrap_or(0));
+        document.add_u64(self.text_due, indexed.text_due.unwrap_or(DueTexts::NEVER));
         document.add_u64(self.account, indexed.account.0);
         document
     }
@@ -357,32 +375,16 @@ impl SearchIndex {
         Ok(hits)
     }
 
-    /// Returns the text of a file, or `None` if the index has another version.
-    pub(super) fn text_of(
-        &self,
-        key: SubtreeKey,
-        version: &[u8],
-    ) -> tantivy::Result<Option<String>> {
-        let (searcher, query) =
-            (self.reader.searcher(), TermQuery::new(term_of(self.key, key), Basic));
-        let found = searcher.search(&query, &DocSetCollector)?;
-        let Some(address) = found.into_iter().min() else { return Ok(None) };
-        let document: TantivyDocument = searcher.doc(address)?;
-        let indexed = document.get_first(self.version).and_then(|value| value.as_bytes());
-        let text = document.get_first(self.text).and_then(|value| value.as_str());
-        Ok(text.filter(|_| indexed == Some(version)).map(str::to_owned))
-    }
-
     /// Returns the accounts with files whose text should be read now, and the number of files.
     pub(super) fn waiting_accounts(
         &self,
-        now_micros: u64,
+        due: DueTexts,
     ) -> tantivy::Result<(BTreeSet<TextAccount>, usize)> {
         let mut files = 0;
         let (searcher, mut waiting) = (self.reader.searcher(), BTreeSet::new());
         for (number, segment) in (0..).zip(searcher.segment_readers()) {
             SegmentSearch { fields: self, segment, number }.for_each_unread(
-                now_micros,
+                due,
                 |account, _| {
                     waiting.insert(account);
                     files += 1;
@@ -396,10 +398,10 @@ impl SearchIndex {
     pub(super) fn unread(
         &self,
         account: TextAccount,
-        now_micros: u64,
+        due: DueTexts,
     ) -> tantivy::Result<Vec<SearchHit>> {
         self.best(limits::TEXTS_PER_BATCH, |segment, best| {
-            segment.for_each_unread(now_micros, |charged, rank| {
+            segment.for_each_unread(due, |charged, rank| {
                 if charged == account {
                     best.offer(rank);
                 }
@@ -442,28 +444,14 @@ impl SearchIndex {
     }
 }
 
-/// Opens the files of an index. Those of another release are replaced, which is not a failure.
-fn open_or_replace(
-    folder: &Path,
-    schema: &Schema,
-    key: Option<&DiskKey>,
-) -> tantivy::Result<Index> {
-    let open = || -> tantivy::Result<Index> {
-        std::fs::create_dir_all(folder)?;
-        match key {
-            Some(key) => {
-                Index::open_or_create(EncryptedDirectory::open(folder, key)?, schema.clone())
-            }
-            None => Index::open_or_create(MmapDirectory::open(folder)?, schema.clone()),
-        }
+fn verified(index: Index, folder: &Path, disk_key: Option<&DiskKey>) -> tantivy::Result<Index> {
+    let damaged = match disk_key {
+        Some(disk_key) => EncryptedDirectory::open(folder, disk_key)?.find_damage(&index)?,
+        None => index.validate_checksum()?.into_iter().min(),
     };
-    match open() {
-        Err(TantivyError::SchemaError(_)) => {
-            tracing::info!("the search index has another format and will be rebuilt");
-            std::fs::remove_dir_all(folder)?;
-            open()
-        }
-        opened => opened,
+    match damaged {
+        Some(file) => Err(TantivyError::InternalError(format!("{} is damaged", file.display()))),
+        None => Ok(index),
     }
 }
 
@@ -507,6 +495,7 @@ mod tests {
             tags: (0..70).map(|number| format!("{number:013}")).collect::<Vec<_>>().join(","),
             author: Bytes::new(),
             text: String::new(),
+            is_cut: false,
             text_due: None,
             account: TextAccount::default(),
         };

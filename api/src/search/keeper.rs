@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::calls::{IndexAddress, IndexQuestion};
 use super::group_index::IndexState;
+use super::index::FORMER_SUFFIX;
 use super::index_task::IndexTask;
 use super::{Search, limits};
 use crate::service::Service;
@@ -47,7 +48,8 @@ impl IndexKeeper<'_> {
     async fn adopt_stored(&self) -> std::io::Result<()> {
         let mut stored = tokio::fs::read_dir(self.folder).await?;
         while let Some(entry) = stored.next_entry().await? {
-            if let Ok(datasource) = entry.file_name().to_string_lossy().parse() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            if let Ok(datasource) = name.trim_end_matches(FORMER_SUFFIX).parse() {
                 self.search.hold(datasource);
             } else if let Err(error) = tokio::fs::remove_file(entry.path()).await {
                 tracing::warn!(%error, "cannot delete the old search index");

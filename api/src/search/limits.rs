@@ -107,6 +107,24 @@ pub(super) const TAGS_BYTES_MAX: usize = 1 << 10;
 /// The maximum size of an office or PDF document whose text is indexed.
 pub(super) const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
 
+/// The amount of a page or of saved mails that is parsed.
+pub(super) const MARKUP_BYTES_MAX: u64 = 32 << 20;
+
+/// The amount of a text that is indexed while room is short.
+pub(super) const SHORT_TEXT_BYTES: usize = 256 << 10;
+
+/// The amount of a text that is split into words, stored and unpacked at once.
+pub(super) const TEXT_PIECE_BYTES: usize = 128 << 10;
+
+/// The amount by which a piece of a text reaches into the next one.
+pub(super) const TEXT_OVERLAP_BYTES: usize = 2 << 10;
+
+/// The length of the quotation that shows where the index ends in a text.
+pub(super) const LAST_WORDS_BYTES: usize = 60;
+
+/// The time from a node's start for which texts that cannot be read keep a former index in use.
+pub(super) const FORMER_INDEX_WAIT: Duration = Duration::from_secs(3_600);
+
 /// The number of a segment's candidates up to which each is looked up in the lists of subtrees.
 pub(super) const FEW_CANDIDATES_MAX: u32 = 256;
 

@@ -11,7 +11,7 @@ use skep_placement::ids::{DatasourceId, EntryId};
 use tokio::time::Instant;
 
 use super::index::{IndexUpdate, IndexedEntry, SearchHit, SubtreeKey};
-use super::text::TextSource;
+use super::text::{DueTexts, ReadText, TextSource};
 use super::text_turns::TextAccount;
 use super::{IndexingError, limits, tags_of};
 use crate::service::files::tree::entry_id;
@@ -28,7 +28,9 @@ pub(super) struct FetchedText {
     pub(super) key: SubtreeKey,
     source: Option<TextSource>,
     /// `None` if the file could not be read.
-    text: Option<String>,
+    text: Option<ReadText>,
+    /// True if the text was shortened for lack of room.
+    lacks_room: bool,
 }
 
 /// Reads the texts of these files until the batch's time is up, but always at least one. Also
@@ -36,6 +38,7 @@ pub(super) struct FetchedText {
 pub(super) async fn fetch_texts(
     service: Service,
     files: Vec<SearchHit>,
+    has_room: bool,
 ) -> (Vec<FetchedText>, Duration) {
     let (started, mut texts) = (Instant::now(), Vec::new());
     let mut bytes = 0;
@@ -50,8 +53,9 @@ pub(super) async fn fetch_texts(
                 Err(error) => tracing::info!(entry = %key.entry, %error, "a text was not indexed"),
             }
         }
-        bytes += text.as_ref().map_or(0, String::len);
-        texts.push(FetchedText { key, source, text });
+        let lacks_room = !has_room && text.as_mut().is_some_and(ReadText::shorten);
+        bytes += text.as_ref().map_or(0, |read| read.text.len());
+        texts.push(FetchedText { key, source, text, lacks_room });
         if started.elapsed() > limits::TEXT_BATCH_TIME || bytes >= limits::PENDING_BYTES_MAX {
             break;
         }
@@ -96,8 +100,13 @@ impl TreeReader {
         let mut indexed = self.describe(&entry, &ancestors).await;
         if indexed.text_due.is_some() && TextSource::of(&entry) == fetched.source {
             let retry_at = self.service.now_micros() + limits::TEXT_RETRY_SECONDS * 1_000_000;
-            indexed.text_due = fetched.text.is_none().then_some(retry_at);
-            indexed.text = fetched.text.unwrap_or_default();
+            indexed.text_due = match fetched.text {
+                Some(_) => fetched.lacks_room.then_some(DueTexts::WITH_ROOM),
+                None => Some(retry_at),
+            };
+            let read = fetched.text.unwrap_or_default();
+            indexed.text = read.text;
+            indexed.is_cut = read.is_cut;
         }
         Ok(IndexUpdate::Put(indexed))
     }
@@ -155,7 +164,7 @@ impl TreeReader {
                 source.read(&self.service, self.datasource).await.ok()
             }
             Some(_) => None,
-            None => Some(String::new()),
+            None => Some(ReadText::default()),
         };
         let account = match text {
             Some(_) => TextAccount::default(),
@@ -179,8 +188,9 @@ impl TreeReader {
             tags: tags[..tags.floor_char_boundary(limits::TAGS_BYTES_MAX)].to_owned(),
             author: entry.author.clone(),
             account,
-            text_due: text.is_none().then_some(0),
-            text: text.unwrap_or_default(),
+            text_due: text.is_none().then_some(DueTexts::AT_ONCE),
+            is_cut: text.as_ref().is_some_and(|read| read.is_cut),
+            text: text.unwrap_or_default().text,
         })
     }
 }

@@ -12,6 +12,8 @@ use crate::harness::Node;
 
 mod facets;
 mod greedy;
+mod long_texts;
+mod mails;
 mod meaning;
 mod past;
 mod pdf;

@@ -31,7 +31,7 @@ pub(super) fn push_shown(markup: &str, text: &mut String) {
     let mut seen = BTreeSet::new();
     for tag in tags(markup) {
         match tag.name {
-            _ if text.len() >= TEXT_BYTES_MAX => return,
+            _ if text.len() > TEXT_BYTES_MAX => return,
             "cellXfs" => is_in_cell_styles = !tag.is_closing(),
             "c" if tag.is_closing() => {
                 let shown = formats.shown(&std::mem::take(&mut cell));

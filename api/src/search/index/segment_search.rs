@@ -22,6 +22,7 @@ use super::tokens::TAG_MARK;
 use super::{ACCOUNT, MTIME, SIZE, STORED_AT, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, term_of};
 use crate::search::limits;
 use crate::search::request::{SearchScope, SearchTerms};
+use crate::search::text::DueTexts;
 use crate::search::text_turns::TextAccount;
 use crate::search::words::joined;
 
@@ -166,7 +167,7 @@ impl SegmentSearch<'_> {
     /// Visits each file whose text is due, with its account and its rank in the order of reading.
     pub(super) fn for_each_unread(
         &self,
-        now_micros: u64,
+        wanted: DueTexts,
         mut visit: impl FnMut(TextAccount, MatchRank),
     ) -> Result<()> {
         let accounts = self.fields.columns.get(self.segment, ACCOUNT)?;
@@ -175,9 +176,10 @@ impl SegmentSearch<'_> {
         let filter = SegmentFilter { search: self, among: None };
         filter.with_word(self.fields.marks, UNREAD)?.for_each(|document| {
             let due = due.get_val(document);
-            if due <= now_micros && !self.segment.is_deleted(document) {
+            if wanted.include(due) && !self.segment.is_deleted(document) {
                 // Files that have failed before come last.
-                let (class, smallness) = (u8::from(due == 0), u64::MAX - sizes.get_val(document));
+                let (class, smallness) =
+                    (u8::from(due == DueTexts::AT_ONCE), u64::MAX - sizes.get_val(document));
                 let rank = (class, smallness, DocAddress::new(self.number, document));
                 visit(TextAccount(accounts.get_val(document)), rank);
             }

@@ -17,11 +17,12 @@ use tokio::time::Instant;
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadContent, ReadTree};
 use crate::search::{
-    ChosenIndexes, Passage, SearchHit, SearchTerms, SubtreeKey, limits, reveals_text,
+    ChosenIndexes, Passage, SearchHit, SearchTerms, SubtreeKey, TextEnd, indexed_text_end, limits,
+    reveals_text,
 };
 use crate::service::collected_size::CollectedSize;
 use crate::service::content::verdict;
-use crate::service::files::tree::entry_id;
+use crate::service::files::tree::{StatRequest, entry_id};
 use crate::service::paths::place::Place;
 
 mod folder;
@@ -134,6 +135,23 @@ pub(crate) async fn passages(
         passages.extend(join_all(checks).await);
     }
     passages
+}
+
+/// Returns the point at which the index leaves off in a file's text, if it does. Its last words
+/// are withheld like a passage.
+pub(crate) async fn text_end(
+    caller: &Caller,
+    proof: Authorized<ReadTree, Place>,
+) -> Result<Option<TextEnd>, Failure> {
+    let place = proof.subject().clone();
+    let entry = caller.service().stat(proof, StatRequest::default(), caller.context()).await?;
+    let key = SubtreeKey { datasource: place.datasource(), entry: entry_id(&entry) };
+    let Some(end) = indexed_text_end(caller, key, &entry.version).await? else { return Ok(None) };
+    let file = (entry, place);
+    let words = if may_read_text(caller, &file) { vec![end.last_words] } else { Vec::new() };
+    let deadline = Instant::now() + verdict::EXCERPTS_WAIT;
+    let last_words = unless_blocked(caller, &file, words, deadline).await.concat();
+    Ok(Some(TextEnd { last_words, ..end }))
 }
 
 async fn unless_blocked(
