@@ -210,7 +210,7 @@ pub const STREAM_RIGHTS_CHECK: Duration = Duration::from_secs(30);
 pub const LEFTOVER_BYTES: usize = 4 * 1024 * 1024;
 /// The maximum time spent draining the body of a refused request.
 pub const LEFTOVER_WAIT: Duration = Duration::from_secs(1);
-/// The maximum time for which a closed connection of a proxy discards what the proxy still sends.
+/// The maximum time for which the node discards what a refused client still sends.
 pub const LINGER_WAIT: Duration = Duration::from_secs(5);
 /// The maximum length of a `Location` header. By default, nginx has 4 KiB for all headers together.
 pub const LOCATION_BYTES: usize = 2_048;

@@ -235,8 +235,8 @@ impl Server {
         let pacer = handler.pacer(remote.ip(), &slot.connection);
         let evicted = slot.connection.evicted().clone();
         let (stream, closer) = ClientSocket::new(stream, &self.buffers, remote.ip());
-        let closer = if handler.is_proxy(remote.ip()) { closer.lingering() } else { closer };
         let ending = self.ending.clone();
+        let closing_pacer = Arc::clone(&pacer);
         let mut serving = Box::pin(async move {
             let stream = PacedSocket::new(stream, Arc::clone(&pacer));
             let Some(acceptor) = tls else {
@@ -260,7 +260,8 @@ impl Server {
                 () = when_woken(evicted.cancelled()) => {}
             }
             drop(serving);
-            evicted.run_until_cancelled(closer.close(limits::SEND_WAIT, &ending)).await;
+            let closed = closer.close(limits::SEND_WAIT, &ending, &closing_pacer);
+            evicted.run_until_cancelled(closed).await;
         }
     }
 }

@@ -46,6 +46,8 @@ pub(crate) fn routes() -> Router<App> {
         .merge(ocs::routes())
         .merge(previews::routes())
         .merge(by_id::routes())
+        .route("/remote.php", any(handle))
+        .route("/remote.php/", any(handle))
         .route("/remote.php/{*path}", any(handle))
         .route("//remote.php/{*path}", any(handle))
 }
@@ -113,7 +115,7 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     }
 }
 
-/// Lists a folder above the caller's files, so that gvfs can mount it.
+/// Lists a folder above the caller's files, which gvfs and duplicity expect to exist.
 async fn list_way_to_files(
     caller: &Caller,
     parts: &Parts,
@@ -125,6 +127,7 @@ async fn list_way_to_files(
     }
     let files: UserPath = "remote.php/dav/files".parse()?;
     let member = match parts.uri.path().trim_matches('/') {
+        "remote.php" => "remote.php/dav".parse()?,
         "remote.php/dav" => files,
         "remote.php/dav/files" => files.child(caller.login())?,
         _ => return Err(elsewhere(caller)),

@@ -141,6 +141,9 @@ pub struct StudyFlags {
     /// Compare a cluster that has ten webhooks with one that has none
     #[arg(long)]
     pub webhooks: bool,
+    /// Compare small GETs beside a thousand refused uploads with small GETs alone
+    #[arg(long)]
+    pub refusals: bool,
     /// Measure backups to MinIO, whose program is in this folder, and restores from it
     #[arg(long, value_name = "DIR")]
     pub backup: Option<PathBuf>,

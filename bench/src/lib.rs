@@ -31,6 +31,7 @@ pub mod peer;
 mod preload;
 pub mod processes;
 pub mod protocol;
+mod refusals;
 pub mod report;
 pub mod results;
 mod rivals;

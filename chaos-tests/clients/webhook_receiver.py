@@ -1,19 +1,21 @@
 """Receives webhooks, checks them with `standardwebhooks`, and replays them into a tree.
 
 It prints its address, and reads the secret from the file that its argument names. A GET returns
-what it has seen. After a GET of /hold, it takes the next post but never answers it.
+what it has seen. After a GET of /hold, it takes the next post but never answers it. After a GET
+of /slow, it needs 0.25 s for each change, also for one that it has seen.
 """
 
 import json
 import sys
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from standardwebhooks import Webhook
 
 LOCK = threading.Lock()
-SEEN = {"tree": {}, "faults": [], "repeats": 0, "tests": 0, "held": 0, "holds": 0}
+SEEN = {"tree": {}, "faults": [], "repeats": 0, "tests": 0, "held": 0, "holds": 0, "slow": 0}
 POSITIONS = []
 
 
@@ -55,6 +57,7 @@ class Handler(BaseHTTPRequestHandler):
                 SEEN["faults"].append(repr(error))
             is_held = SEEN["held"] < SEEN["holds"]
             SEEN["held"] += is_held
+        time.sleep(SEEN["slow"] * body.count(b'"kind":') / 4)
         if is_held:
             self.rfile.read()
         else:
@@ -63,6 +66,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         with LOCK:
             SEEN["holds"] += self.path == "/hold"
+            SEEN["slow"] |= self.path == "/slow"
             self.answer(json.dumps(SEEN).encode())
 
     def answer(self, body):

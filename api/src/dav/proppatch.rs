@@ -1,8 +1,8 @@
 //! PROPPATCH, which changes all properties of a request atomically.
 //!
 //! Live properties are read-only, except for the display name and the modification time, under the
-//! names that Windows and rclone use. `oc:favorite` is the caller's own bookmark, which is set
-//! last, and needs no right to write.
+//! names that Windows, WinSCP and rclone use. `oc:favorite` is the caller's own bookmark, which is
+//! set last, and needs no right to write.
 //!
 //! Source: RFC 4918, section 9.2.
 
@@ -89,14 +89,16 @@ impl PropertyUpdate {
             }
             // rclone repeats the checksums with a new time, because ownCloud would drop them.
             Some(LiveProperty::Checksums) if is_set && self.patch.mtime.is_some() => {}
-            Some(LiveProperty::WindowsModified | LiveProperty::UnixModified) if is_set => {
-                match property.text().and_then(http_date::modification_time) {
-                    Some(micros) => self.patch.mtime = Some(micros),
-                    None => {
-                        self.invalid.insert(name);
-                    }
+            Some(
+                LiveProperty::LastModified
+                | LiveProperty::WindowsModified
+                | LiveProperty::UnixModified,
+            ) if is_set => match property.text().and_then(http_date::modification_time) {
+                Some(micros) => self.patch.mtime = Some(micros),
+                None => {
+                    self.invalid.insert(name);
                 }
-            }
+            },
             Some(LiveProperty::Favorite) => match property.text().unwrap_or_default().trim() {
                 "1" | "true" if is_set => self.bookmark = Some(true),
                 "" | "0" | "false" => self.bookmark = Some(false),

@@ -3,6 +3,7 @@
 pub(super) mod header_blocks;
 pub(super) mod header_guard;
 pub(super) mod queue_tables;
+mod refused_body;
 pub(super) mod stream_budget;
 pub(super) mod unread_bytes;
 pub(super) mod unsent_heads;

@@ -34,6 +34,8 @@ pub(super) struct WebhookDelivery {
     receiver: Option<WebhookReceiver>,
     /// The end of the stretch that the receiver has not accepted.
     failed_end: Option<FeedPosition>,
+    /// The most changes in the next message. It shrinks until the receiver can cope with one.
+    changes_max: usize,
     reported_at: Option<Instant>,
 }
 
@@ -48,6 +50,7 @@ impl WebhookDelivery {
             feed: None,
             receiver: None,
             failed_end: None,
+            changes_max: limits::MESSAGE_CHANGES as usize,
             reported_at: None,
         }
     }
@@ -123,7 +126,7 @@ impl WebhookDelivery {
     async fn read(&mut self) -> Result<(FolderFeed, FeedStretch), WebhookFault> {
         // An open follower also fails if the account or the workspace has merely changed.
         if let Some(mut feed) = self.feed.take()
-            && let Ok(stretch) = feed.next(None).await
+            && let Ok(stretch) = feed.next(None, self.changes_max).await
         {
             return Ok((feed, stretch));
         }
@@ -131,7 +134,8 @@ impl WebhookDelivery {
         let (reader, _account) = reader.ok_or(WebhookFault::NoUser)?;
         let mut feed = FolderFeed::open(&reader, &self.record, Some(&self.progress)).await?;
         drop(reader);
-        let stretch = feed.next(self.failed_end).await.inspect_err(|failure: &Failure| {
+        let stretch = feed.next(self.failed_end, self.changes_max).await;
+        let stretch = stretch.inspect_err(|failure: &Failure| {
             // The position is ahead of a datasource that was put back. The next attempt resyncs.
             if failure.code == ErrorCode::BadRequest {
                 self.progress.position.clear();
@@ -154,7 +158,15 @@ impl WebhookDelivery {
         let service = self.app.service();
         let receiver =
             self.receiver.take().map_or_else(|| WebhookReceiver::of(service, &self.record), Ok)?;
-        receiver.post(service, &self.record, message).await?;
+        let begun = Instant::now();
+        let posted = receiver.post(service, &self.record, message).await;
+        let sent = message.changes().len();
+        if posted.is_err() && sent > 0 {
+            self.changes_max = sent.div_ceil(2);
+        } else if sent == self.changes_max && begun.elapsed() < limits::GROWTH_ANSWER_MAX {
+            self.changes_max = (sent + sent.div_ceil(2)).min(limits::MESSAGE_CHANGES as usize);
+        }
+        posted?;
         self.receiver = Some(receiver);
         self.progress.delivered_at = service.now_micros();
         Ok(())

@@ -109,10 +109,11 @@ impl FolderFeed {
     }
 
     /// Waits briefly for the next stretch. A retry passes the end of the failed one as `end_max`,
-    /// so that it sends the same message.
+    /// so that it sends no later change. The stretch ends after `changes_max` changes.
     pub(super) async fn next(
         &mut self,
         end_max: Option<FeedPosition>,
+        changes_max: usize,
     ) -> Result<FeedStretch, Failure> {
         if std::mem::take(&mut self.is_lost) {
             return Ok(FeedStretch::resync(self.follower.position()));
@@ -132,8 +133,15 @@ impl FolderFeed {
             events.truncate(index);
         }
         self.find_bins(&events).await?;
-        let changes: Vec<_> =
-            events.into_iter().filter_map(|event| self.folder.change(event)).collect();
+        let mut changes = Vec::new();
+        for event in events {
+            let position = event.position;
+            changes.extend(self.folder.change(event));
+            if changes.len() == changes_max {
+                end = position;
+                break;
+            }
+        }
         let message = (!changes.is_empty()).then_some(WebhookMessage::Changes { changes });
         Ok(FeedStretch { message, end, more: more || end < read_until })
     }

@@ -10,6 +10,8 @@ pub(super) const MESSAGE_CHANGES: u32 = 100;
 pub(super) const CONNECT_WAIT: Duration = Duration::from_secs(5);
 /// The time from the start of a post to the head of its answer.
 pub(super) const ANSWER_WAIT: Duration = Duration::from_secs(15);
+/// The time within which a full message must be answered for the next one to be larger.
+pub(super) const GROWTH_ANSWER_MAX: Duration = Duration::from_secs(8);
 /// The time for which a connection is kept. It must end before the receiver closes it.
 pub(super) const CONNECTION_IDLE: Duration = Duration::from_secs(1);
 /// The pause of a hook that has caught up, in which a burst gathers into one message.

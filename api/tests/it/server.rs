@@ -4,6 +4,7 @@ pub(crate) mod everyday_requests;
 mod fair_shares;
 mod held_memory;
 mod languages;
+mod lingering;
 mod outages;
 mod proxy;
 mod routing;

@@ -129,6 +129,24 @@ async fn a_faulty_receiver_delays_only_its_own_hook_and_shows_no_body() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refused_message_is_halved_and_later_ones_grow_again() {
+    let office = Office::with(&["common-files/in"]).await;
+    let receiver = FakeReceiver::start(ACCEPT).await;
+    hook(&office, &receiver, "common-files/in", &[]).await;
+    let mut lines = Vec::new();
+    for number in 0..12 {
+        office.play(&office.ana, &format!("MKCOL ~/in/{number} 201\nMKCOL ~/{number} 201")).await;
+        lines.push(format!("create ~/in/{number}"));
+    }
+    receiver.limit(5);
+    let worker = office.node.start_webhooks();
+    expect(&office, &receiver, &lines.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    assert_eq!(receiver.sizes(), [12, 6, 3, 5, 4]);
+    worker.stop().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_retry_has_the_rights_of_its_time_and_a_disabled_user_stops_the_hook() {
     let office = Office::with(&["common-files/in/hr"]).await;
     let receiver = FakeReceiver::start("HTTP/1.1 503 Busy\r\n\r\n").await;

@@ -9,8 +9,8 @@ use crate::cli::RunOptions;
 use crate::fault::Fault;
 use crate::study::Study;
 use crate::{
-    ageing, backup, counts, delay, encryption, large, rivals, scale, scanning, sockets, training,
-    versioning, webhooks,
+    ageing, backup, counts, delay, encryption, large, refusals, rivals, scale, scanning, sockets,
+    training, versioning, webhooks,
 };
 
 /// Measures the named rows of a study.
@@ -36,13 +36,14 @@ pub(crate) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
 fn chosen(options: &RunOptions) -> Option<(Vec<String>, Measure)> {
     let flags = &options.study;
     let with_rivals = options.rivals.is_some();
-    let studies: [(bool, Vec<String>, Measure); 12] = [
+    let studies: [(bool, Vec<String>, Measure); 13] = [
         (flags.ageing, ageing::row_names(), |o, r| Box::pin(ageing::study(o, r))),
         (flags.backup.is_some(), backup::row_names(), |o, r| Box::pin(backup::study(o, r))),
         (flags.counts, counts::row_names(), |o, r| Box::pin(counts::study(o, r))),
         (flags.delay.is_some(), delay::row_names(), |o, r| Box::pin(delay::study(o, r))),
         (flags.encryption, encryption::STUDY.row_names(), |o, r| Box::pin(encryption::study(o, r))),
         (flags.large, large::row_names(), |o, r| Box::pin(large::study(o, r))),
+        (flags.refusals, refusals::STUDY.row_names(), |o, r| Box::pin(refusals::study(o, r))),
         (flags.scale, scale::row_names(with_rivals), |o, r| Box::pin(scale::study(o, r))),
         (flags.scanning, scanning::STUDY.row_names(), |o, r| Box::pin(scanning::study(o, r))),
         (flags.sockets, sockets::row_names(), |o, r| Box::pin(sockets::study(o, r))),

@@ -26,15 +26,20 @@ pub(crate) struct EventListeners {
     messages: mpsc::UnboundedReceiver<Result<Message, Error>>,
 }
 
+/// Raises this process's limit of open files as far as it may.
+pub(crate) fn allow_many_sockets() -> Result<(), Fault> {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+        .map_err(|error| Fault::io("raise", "the limit of open files", error))
+}
+
 impl EventListeners {
     /// Opens a socket for each token, and waits until all are subscribed.
     pub(crate) async fn open(
         address: SocketAddr,
         tokens: impl Iterator<Item = &str>,
     ) -> Result<Self, Fault> {
-        let maximum = getrlimit(Resource::Nofile).maximum;
-        setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
-            .map_err(|error| Fault::io("raise", "the limit of open files", error))?;
+        allow_many_sockets()?;
         let (to, messages) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
         let opening = tokens.map(|token| timeout(WAIT_MAX, subscribe(address, token)));

@@ -148,12 +148,18 @@ pub(crate) async fn alternate<T>(
 
 #[cfg(test)]
 mod tests {
-    use crate::{encryption, row, scanning, versioning, webhooks};
+    use crate::{encryption, refusals, row, scanning, versioning, webhooks};
 
     #[test]
     fn only_the_own_rows_are_missing_from_the_catalogue() {
         let catalogue: Vec<String> = row::all().iter().map(row::Row::id).collect();
-        for study in [encryption::STUDY, scanning::STUDY, versioning::STUDY, webhooks::STUDY] {
+        for study in [
+            encryption::STUDY,
+            refusals::STUDY,
+            scanning::STUDY,
+            versioning::STUDY,
+            webhooks::STUDY,
+        ] {
             for name in study.row_names() {
                 assert_eq!(catalogue.contains(&name), study.rows.contains(&&*name), "{name}");
             }

@@ -1,6 +1,7 @@
 //! Runs everyday programs against real nodes. The scenarios are in `chaos-tests/clients`.
 
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions, PASSWORD};
+use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::processes::skep_binary;
 use skep_chaos_tests::skipped::{is_short_run, short_or_long};
 
@@ -95,6 +96,36 @@ async fn applications_work_on_their_files() {
         let probe = format!("command -v {editor} && command -v mount.davfs && test $(id -u) = 0");
         scenario(&cluster, &format!("applications.py {editor}"), &(probe + " -a -w /dev/fuse"))
             .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn libraries_that_send_before_they_read_get_their_refusals() {
+    if is_short_run("clients::libraries_that_send_before_they_read_get_their_refusals") {
+        return;
+    }
+    let java = "command -v webdav-libraries && command -v javac";
+    let http1 = [
+        ("python", "true"),
+        ("node", "command -v webdav-libraries"),
+        ("java sardine", java),
+        ("java HTTP_1_1", java),
+    ];
+    let http2 = [("java HTTP_2", java), ("curl", "curl --version | grep HTTP2")];
+    for is_https in [false, true] {
+        let mut cluster = ManualCluster::new(1).await;
+        cluster.configure(is_https);
+        cluster.init(0).into_stdout().unwrap();
+        cluster.start(0).await;
+        let certificate = is_https.then(|| ("SSL_CERT_FILE", cluster.root().join("api.pem")));
+        for (client, probe) in http1.iter().chain(http2.iter().filter(|_| is_https)) {
+            if has(&format!("clients: refusals.py {client}"), probe).await {
+                let mut python = program("python3");
+                python.args(["-B", "clients/refusals.py"]).args(client.split(' '));
+                python.envs(certificate.clone()).env("NODES", cluster.base(0));
+                run(python.env("PASSWORD", PASSWORD)).await;
+            }
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::Child;
 
 use crate::programs::{has, program};
 
@@ -52,12 +53,8 @@ fn skep(cluster: &Cluster, line: &str) -> Result<Value, String> {
     Ok(serde_json::from_str(&cluster.skep(0, &words).into_stdout()?).unwrap())
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deliveries_rebuild_the_tree_although_the_leader_is_killed() {
-    if is_short_run(TEST) || !has(TEST, "python3 -c 'import standardwebhooks'").await {
-        return;
-    }
-    let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
+/// Starts a receiver and creates its hook. Returns its process, a client for it, and the hook's id.
+async fn start_hook(cluster: &Cluster) -> (Child, Client, String) {
     let secret = cluster.folder().join("webhook-secret");
     let mut python = program("python3");
     python.args(["-B", "clients/webhook_receiver.py"]).arg(&secret).stdout(Stdio::piped());
@@ -68,9 +65,41 @@ async fn deliveries_rebuild_the_tree_although_the_leader_is_killed() {
 
     assert_eq!(cluster.client(0).make_folder(&format!("/{FOLDER}")).await, Outcome::Acknowledged);
     let made =
-        skep(&cluster, &format!("webhook create {url} --folder {FOLDER} --as admin")).unwrap();
+        skep(cluster, &format!("webhook create {url} --folder {FOLDER} --as admin")).unwrap();
     std::fs::write(&secret, made["secret"].as_str().unwrap()).unwrap();
-    let id = made["id"].as_str().unwrap();
+    (python, receiver, made["id"].as_str().unwrap().to_owned())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_receiver_gets_past_a_burst() {
+    let test = "webhooks::a_slow_receiver_gets_past_a_burst";
+    if is_short_run(test) || !has(test, "python3 -c 'import standardwebhooks'").await {
+        return;
+    }
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    let (_python, receiver, _id) = start_hook(&cluster).await;
+    seen_by(&receiver, "/slow").await;
+    cluster.skep(0, &["worker", "pause", "webhooks"]).into_stdout().unwrap();
+    let mut tree = SizeTree::new();
+    for round in 0..4 {
+        change(&cluster.client(0), &mut tree, &format!("burst-{round}")).await;
+    }
+    cluster.skep(0, &["worker", "resume", "webhooks"]).into_stdout().unwrap();
+    wait_for("the whole tree", 3 * LIMIT, async || {
+        let seen = seen_by(&receiver, "/").await;
+        if seen["tree"] == json!(tree) { Ok(()) } else { Err(seen.to_string()) }
+    })
+    .await;
+    assert_ne!(seen_by(&receiver, "/").await["repeats"], 0, "no message took too long");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deliveries_rebuild_the_tree_although_the_leader_is_killed() {
+    if is_short_run(TEST) || !has(TEST, "python3 -c 'import standardwebhooks'").await {
+        return;
+    }
+    let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
+    let (mut python, receiver, id) = start_hook(&cluster).await;
     skep(&cluster, &format!("webhook test {id}")).unwrap();
     assert_eq!(seen_by(&receiver, "/").await["tests"], 1);
 

@@ -174,6 +174,7 @@ pub(crate) fn described(root: &Path) -> Result<String, Fault> {
             ":!bench/SCANNING.md",
             ":!bench/SIZE.md",
             ":!bench/SOCKETS.md",
+            ":!bench/REFUSALS.md",
             ":!bench/VERSIONING.md",
             ":!bench/WEBHOOKS.md",
             ":!bench/results",

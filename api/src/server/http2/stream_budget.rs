@@ -14,6 +14,7 @@ use http::{StatusCode, Version};
 use skep_admission::Limit;
 use skep_admission::budget::{Budget, network_of};
 
+use super::refused_body::RefusedBody;
 use super::unsent_pieces;
 use crate::exchange::charged_response::hold_until_sent;
 use crate::exchange::read_pacer::ReadPacer;
@@ -36,7 +37,7 @@ pub(in crate::server) async fn answer_within(
     budget: Budget<IpAddr>,
     peer: IpAddr,
     responder: SharedResponder,
-    request: Request,
+    mut request: Request,
     source: RequestSource,
 ) -> Response {
     let bytes = estimated_bytes(&request);
@@ -51,7 +52,15 @@ pub(in crate::server) async fn answer_within(
     let permit = permit.lent_to(source.connection.as_ref());
     let pacer = request.extensions().get::<Arc<ReadPacer>>().cloned();
     let pacer = pacer.filter(|_| request.version() == Version::HTTP_2);
+    let refused = RefusedBody::watch(&mut request);
     let answer = responder.respond(request, source);
+    let answer = async move {
+        let response = answer.await;
+        if let Some(refused) = refused {
+            Box::pin(refused.discard()).await;
+        }
+        response
+    };
     let response = match pacer {
         Some(pacer) => unsent_pieces::limit(Box::pin(pacer.run_stream(answer)).await),
         None => answer.await,

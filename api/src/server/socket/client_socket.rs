@@ -8,13 +8,17 @@
 //! - Large buffers are charged to a budget ([`SocketBuffer`]).
 //! - A socket keeps its slot and its charge until the client has acknowledged all but a few
 //!   kilobytes. If it is closed earlier, it is reset.
+//! - A closed socket lingers: it discards what still arrives, for [`limits::LINGER_WAIT`] at most.
+//!   Meanwhile it keeps its slot and its charge, and its work counts against its client's share.
 //!
 //! Source: RFC 9112, section 9.6, for closing in stages.
 
+use std::future::poll_fn;
 use std::io::{self, IoSlice};
+use std::mem::MaybeUninit;
 use std::net::IpAddr;
-use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec};
@@ -28,6 +32,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::socket_buffers::{BufferSide, SocketBuffer};
+use crate::exchange::read_pacer::ReadPacer;
 use crate::limits;
 
 /// The socket of an open connection. Dropping it passes the socket on to its [`Closer`].
@@ -36,7 +41,6 @@ pub(in crate::server) struct ClientSocket(Option<(ChargedStream, oneshot::Sender
 /// The owner of a socket's last queued bytes. Dropping it discards them.
 pub(in crate::server) struct Closer {
     dropped: oneshot::Receiver<ChargedStream>,
-    lingers: bool,
 }
 
 struct ChargedStream {
@@ -60,7 +64,7 @@ impl ClientSocket {
             .map(|side| SocketBuffer::new(side, buffers.clone(), peer));
         let (sender, dropped) = oneshot::channel();
         let socket = Self(Some((ChargedStream { stream, receiving, sending }, sender)));
-        (socket, Closer { dropped, lingers: false })
+        (socket, Closer { dropped })
     }
 
     fn open(&mut self) -> &mut ChargedStream {
@@ -89,25 +93,41 @@ impl Drop for ClientSocket {
 }
 
 impl Closer {
-    /// Keeps reading until the peer has closed too. A socket that is closed with unread bytes is
-    /// reset, and a proxy that is still sending a refused body would never see the response.
-    pub(in crate::server) fn lingering(self) -> Self {
-        Self { lingers: true, ..self }
-    }
-
     /// Gives the client up to `wait` to read the rest, if the socket has been dropped. Once
     /// `ending` is cancelled, the rest is left to the kernel, so that the node can stop.
-    pub(in crate::server) async fn close(mut self, wait: Duration, ending: &CancellationToken) {
-        let Ok(ChargedStream { stream, .. }) = &mut self.dropped.try_recv() else { return };
+    pub(in crate::server) async fn close(
+        mut self,
+        wait: Duration,
+        ending: &CancellationToken,
+        pacer: &ReadPacer,
+    ) {
+        let Ok(mut open) = self.dropped.try_recv() else { return };
+        let stream = &mut open.stream;
         if timeout(wait, ending.run_until_cancelled(wait_until_sent(stream))).await.is_err() {
             return;
         }
         let _set_or_gone = SockRef::from(&*stream).set_linger(None);
-        if self.lingers {
-            let _shut_or_gone = stream.shutdown().await;
-            let mut nowhere = tokio::io::sink();
-            let discarded = ending.run_until_cancelled(tokio::io::copy(stream, &mut nowhere));
-            let _closed_or_not = timeout(limits::LINGER_WAIT, discarded).await;
+        let _shut_or_gone = stream.shutdown().await;
+        // A socket that is closed with unread bytes is reset, and a client that is still sending a
+        // refused body would never see the response.
+        let discarding = pin!(poll_fn(|context| open.poll_discard(context, pacer)));
+        let discarded = ending.run_until_cancelled(pacer.run(discarding));
+        let _closed_or_not = timeout(limits::LINGER_WAIT, discarded).await;
+    }
+}
+
+impl ChargedStream {
+    /// Reads until the client has closed too. It keeps no buffer between polls.
+    fn poll_discard(&mut self, context: &mut Context<'_>, pacer: &ReadPacer) -> Poll<()> {
+        let mut space = [MaybeUninit::<u8>::uninit(); limits::BYTES_PER_TURN];
+        loop {
+            let allowed = ready!(pacer.poll_readable()).min(space.len());
+            let mut buffer = ReadBuf::uninit(&mut space[..allowed]);
+            let read = ready!(self.receiving.poll_read(&mut self.stream, context, &mut buffer));
+            if read.is_err() || buffer.filled().is_empty() {
+                return Poll::Ready(());
+            }
+            pacer.record_bytes(buffer.filled().len());
         }
     }
 }
@@ -187,12 +207,20 @@ mod tests {
     use std::io::ErrorKind;
 
     use futures_util::FutureExt;
+    use skep_admission::client_connection::ClientConnection;
+    use skep_admission::fair_share::FairShares;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpSocket};
 
     use super::{
-        Budget, CancellationToken, ClientSocket, Closer, Duration, SockRef, TcpStream, limits,
+        Budget, CancellationToken, ClientSocket, Closer, Duration, ReadPacer, SockRef, TcpStream,
+        limits,
     };
+
+    async fn close(closer: Closer, wait: Duration, ending: &CancellationToken) {
+        let pacer = ReadPacer::new(ClientConnection::default(), None, FairShares::default());
+        closer.close(wait, ending, &pacer).await;
+    }
 
     /// Fills and closes the socket of a client that does not read. Returns the bytes written.
     async fn close_when_full() -> (TcpStream, Closer, usize) {
@@ -215,7 +243,7 @@ mod tests {
     async fn a_client_that_does_not_read_holds_few_bytes_and_is_reset() {
         let (mut client, closer, written) = close_when_full().await;
         assert!(written < 3 * limits::SOCKET_UNSENT_BYTES as usize, "{written} bytes");
-        closer.close(Duration::from_millis(10), &CancellationToken::new()).await;
+        close(closer, Duration::from_millis(10), &CancellationToken::new()).await;
         let read = client.read_to_end(&mut Vec::new()).await;
         assert_eq!(read.expect_err("the rest is gone").kind(), ErrorKind::ConnectionReset);
     }
@@ -228,7 +256,8 @@ mod tests {
             if node_stops {
                 ending.cancel();
             }
-            let closed = closer.close(limits::SEND_WAIT, &ending);
+            client.shutdown().await.expect("it is open");
+            let closed = close(closer, limits::SEND_WAIT, &ending);
             let ((), read) = tokio::join!(closed, client.read_to_end(&mut all));
             assert_eq!(read.expect("it ends in order"), written);
         }

@@ -5,7 +5,9 @@ use super::{Office, request};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_folders_above_the_sync_address_lead_only_to_the_callers_files() {
     let office = Office::with(&[]).await;
-    for (folder, member) in [("/remote.php/dav", "files"), ("/remote.php/dav/files", "ana")] {
+    for (folder, member) in
+        [("/remote.php", "dav"), ("/remote.php/dav", "files"), ("/remote.php/dav/files", "ana")]
+    {
         for url in [folder.to_owned(), format!("{folder}/")] {
             let listed = office.node.send(request(&office.ana.token, "PROPFIND", &url, "")).await;
             let text = listed.text();
@@ -16,7 +18,9 @@ async fn the_folders_above_the_sync_address_lead_only_to_the_callers_files() {
         }
     }
     office.play_with("gvfs/1.50", "/remote.php", "DELETE dav/files 404\nPROPFIND dav/x 404").await;
-    office.play_with("mirall/3.14.0", "/remote.php", "PROPFIND dav/files// 404").await;
+    office
+        .play_with("mirall/3.14.0", "/remote.php", "PROPFIND dav/files// 404\nPROPFIND / 404")
+        .await;
     office.node.stop().await;
 }
 

@@ -66,6 +66,10 @@ async fn clients_set_the_modification_time_but_not_the_creation_time() {
                  </prop></set></propertyupdate>";
     node.dav("PROPPATCH", FILE, &[], patch).await;
     assert_eq!(get(FILE, "getlastmodified").await, "Fri, 02 Jan 1970 00:00:00 GMT");
+    // WinSCP sets this name, and writes the day with one digit.
+    let patch = patch.replace("lastmodified", "getlastmodified");
+    node.dav("PROPPATCH", FILE, &[], patch.replace("86400", "Tue, 4 Jul 2017 02:40:00 GMT")).await;
+    assert_eq!(get(FILE, "getlastmodified").await, "Tue, 04 Jul 2017 02:40:00 GMT");
     let listed = node.dav("PROPFIND", FOLDER, &[("depth", "1,noroot")], "").await.text();
     assert!(listed.contains(&format!("creationdate>{created}<")), "{listed}");
     node.stop().await;

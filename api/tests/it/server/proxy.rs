@@ -49,7 +49,7 @@ impl ProxiedNode {
 }
 
 /// Sends `text`, and returns the head of the next response.
-async fn exchange(stream: &mut TcpStream, text: &str) -> String {
+pub(super) async fn exchange(stream: &mut TcpStream, text: &str) -> String {
     stream.write_all(text.as_bytes()).await.expect("sent");
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {

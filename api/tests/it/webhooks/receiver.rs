@@ -15,6 +15,7 @@ use crate::people_fixtures::text_of;
 
 pub(crate) const ACCEPT: &str = "HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n";
 pub(super) const SILENCE: &str = "";
+const TOO_LARGE: &str = "HTTP/1.1 413 Too Large\r\nconnection: close\r\n\r\n";
 
 pub(crate) struct FakeReceiver {
     pub(crate) url: String,
@@ -25,6 +26,8 @@ pub(crate) struct FakeReceiver {
 #[derive(Default)]
 struct ReceiverLog {
     answer: String,
+    /// The size of the message above which it answers 413.
+    changes_max: Option<usize>,
     key: Vec<u8>,
     posts: Vec<ReceivedPost>,
 }
@@ -33,6 +36,12 @@ struct ReceivedPost {
     headers: BTreeMap<String, String>,
     body: String,
     is_accepted: bool,
+}
+
+impl ReceivedPost {
+    fn size(&self) -> usize {
+        self.body.matches(r#""kind":"#).count()
+    }
 }
 
 impl FakeReceiver {
@@ -47,6 +56,15 @@ impl FakeReceiver {
 
     pub(super) fn answer(&self, answer: &str) {
         answer.clone_into(&mut self.log.lock().expect("no panic").answer);
+    }
+
+    pub(super) fn limit(&self, changes_max: usize) {
+        self.log.lock().expect("no panic").changes_max = Some(changes_max);
+    }
+
+    /// Returns the number of changes in each post.
+    pub(super) fn sizes(&self) -> Vec<usize> {
+        self.log.lock().expect("no panic").posts.iter().map(ReceivedPost::size).collect()
     }
 
     pub(super) fn trust(&self, secret: &str) {
@@ -103,9 +121,10 @@ async fn serve(listener: TcpListener, log: Arc<Mutex<ReceiverLog>>) {
         let Some(post) = read_post(&mut stream).await else { continue };
         let answer = {
             let mut log = log.lock().expect("no panic");
-            let is_accepted = log.answer == ACCEPT;
-            log.posts.push(ReceivedPost { is_accepted, ..post });
-            log.answer.clone()
+            let is_too_large = log.changes_max.is_some_and(|max| post.size() > max);
+            let answer = if is_too_large { TOO_LARGE.to_owned() } else { log.answer.clone() };
+            log.posts.push(ReceivedPost { is_accepted: answer == ACCEPT, ..post });
+            answer
         };
         if answer == SILENCE {
             unanswered.push(stream);

@@ -41,12 +41,14 @@ const LONG: &[DebianPackage] = &[
     DebianPackage::client("libtiff-tools", || on_path("tiff2rgba").is_some()),
     DebianPackage::client("poppler-utils", || on_path("pdftoppm").is_some()),
     DebianPackage::client("valgrind", || on_path("valgrind").is_some()),
+    DebianPackage::client("default-jdk-headless", || on_path("javac").is_some()),
+    DebianPackage::client("maven", || on_path("mvn").is_some()),
     DebianPackage::client("npm", || on_path("npm").is_some()),
 ];
 
 /// Installs the programs that are missing.
 pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
-    let [python, rclone, joplin, minio, nextcloud, nginx, haproxy] = folders()?;
+    let [python, rclone, joplin, minio, nextcloud, nginx, haproxy, webdav] = folders()?;
     packages::ensure_if_possible(QUICK);
     install(&python, "pip", Command::new("python3").args(["-m", "venv"]));
     let mut pip = Command::new(python.join("bin/pip"));
@@ -86,6 +88,8 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
                 Command::new(&unpack).args(wanted),
             );
         }
+        let libraries = target::workspace_root().join("chaos-tests/clients/uploads/install.sh");
+        install(&webdav, "webdav-libraries", &mut Command::new(libraries));
         // conda-forge has no HAProxy.
         install(&haproxy, "haproxy-sid", Command::new(&unpack).args(["haproxy", "haproxy", "sid"]));
     }
@@ -103,9 +107,9 @@ pub(super) fn lint_scripts() -> Result<Option<bool>, Fault> {
 }
 
 /// Returns the folders whose `bin` has the programs.
-pub(super) fn folders() -> Result<[PathBuf; 7], Fault> {
+pub(super) fn folders() -> Result<[PathBuf; 8], Fault> {
     let tools = target::target_dir()?.join("tools");
-    Ok(["python", "rclone", "joplin", "minio", "nextcloud", "nginx", "haproxy"]
+    Ok(["python", "rclone", "joplin", "minio", "nextcloud", "nginx", "haproxy", "webdav"]
         .map(|name| tools.join(name)))
 }
 

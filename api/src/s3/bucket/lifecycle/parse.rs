@@ -84,7 +84,12 @@ fn rule(node: Node<'_, '_>) -> S3Result<ExpiryRule> {
     let counts = ["NoncurrentDays", "NewerNoncurrentVersions"];
     if let Some(action) = action(node, "NoncurrentVersionExpiration", &counts)? {
         rule.noncurrent_days = positive(action, "NoncurrentDays")?.unwrap_or(0);
-        rule.noncurrent_kept = positive(action, "NewerNoncurrentVersions")?.unwrap_or(0);
+        // Some clients send 0 for a count that is not set.
+        if number::<i32>(action, "NewerNoncurrentVersions")? != Some(0) {
+            rule.noncurrent_kept = positive(action, "NewerNoncurrentVersions")?.unwrap_or(0);
+        } else if rule.noncurrent_days == 0 {
+            return malformed("with a NewerNoncurrentVersions of 0, a rule needs NoncurrentDays");
+        }
     }
     if let Some(action) = action(node, "AbortIncompleteMultipartUpload", &["DaysAfterInitiation"])?
     {

@@ -32,6 +32,8 @@ const REFUSED: &str = "InvalidRequest Filter()
     InvalidArgument AbortIncompleteMultipartUpload(DaysAfterInitiation(0))
     InvalidArgument NoncurrentVersionExpiration(NoncurrentDays(0))
     InvalidArgument NoncurrentVersionExpiration(NewerNoncurrentVersions(101))
+    InvalidArgument NoncurrentVersionExpiration(NoncurrentDays(1)NewerNoncurrentVersions(-1))
+    MalformedXML Expiration(Days(1))NoncurrentVersionExpiration(NewerNoncurrentVersions(0))
     InvalidRequest Prefix()NoncurrentVersionExpiration(NewerNoncurrentVersions(1))
     InvalidArgument ID(first)Expiration(Days(1))
     InvalidArgument Transition(Date(2030-01-01T10:00:00Z)StorageClass(GLACIER))
@@ -101,6 +103,11 @@ async fn a_configuration_is_kept_whole_or_changes_nothing() {
     assert_eq!(code_of("PUT /common-files?lifecycle", &valid).await, "NotImplemented");
     assert_eq!(logs.send(&logs.0.ana, "PUT /logs?lifecycle", &valid).await.status, 403);
     assert_eq!(logs.listed("lifecycle", "ID").await, ids);
+
+    let unset = "Prefix()NoncurrentVersionExpiration(NoncurrentDays(3)NewerNoncurrentVersions(0))";
+    assert_eq!(code_of("PUT /logs?lifecycle", &rules_of(&[&xml(unset)])).await, "");
+    assert_eq!(logs.listed("lifecycle", "NoncurrentDays").await, ["3"]);
+    assert!(logs.listed("lifecycle", "NewerNoncurrentVersions").await.is_empty());
 
     check_random_rules(&logs).await;
     for _ in 0..2 {
