@@ -245,22 +245,24 @@ impl Server {
             let mut handshake = acceptor.accept(stream);
             match timeout(limits::HANDSHAKE_WAIT, pacer.run(Pin::new(&mut handshake))).await {
                 Ok(Ok(stream)) => {
-                    handler.serve(stream, remote, Transport { secure: true }, pacer).await;
+                    return handler.serve(stream, remote, Transport { secure: true }, pacer).await;
                 }
                 Ok(Err(error)) => tracing::debug!(%remote, %error, "a TLS handshake failed"),
                 Err(_too_slow) => tracing::debug!(%remote, "a TLS handshake took too long"),
             }
+            false
         });
         async move {
             let _open = (OpenConnection::new(), slot);
             // An evicted connection is polled once more, so that it can answer a proxy's request.
-            tokio::select! {
+            let lingers = tokio::select! {
                 biased;
-                () = &mut serving => {}
-                () = when_woken(evicted.cancelled()) => {}
-            }
+                lingers = &mut serving => lingers,
+                () = when_woken(evicted.cancelled()) => false,
+            };
             drop(serving);
-            let closed = closer.close(limits::SEND_WAIT, &ending, &closing_pacer);
+            let closed =
+                closer.close(limits::SEND_WAIT, &ending, lingers.then_some(&*closing_pacer));
             evicted.run_until_cancelled(closed).await;
         }
     }

@@ -87,13 +87,15 @@ impl ConnectionHandler {
         is_among(peer, &self.trusted_proxies)
     }
 
+    /// Returns true if the connection should linger, because it was not cut off.
     pub(super) async fn serve<S>(
         self,
         stream: S,
         remote: SocketAddr,
         transport: Transport,
         pacer: Arc<ReadPacer>,
-    ) where
+    ) -> bool
+    where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let client = pacer.client.clone();
@@ -153,7 +155,7 @@ impl ConnectionHandler {
             () = when_woken(wait_for_drain(&ending, &first_request)) => None,
             () = when_woken(activity.timed_out()) => None,
             ended = pacer.run(connection.as_mut()) => Some(ended),
-            () = unread.exceeded(&activity) => return,
+            () = unread.exceeded(&activity) => return false,
         };
         if ended.is_none() && !activity.is_stuck() {
             closing.cancel();
@@ -161,14 +163,15 @@ impl ConnectionHandler {
                 biased;
                 () = wait_for_close(&activity, &ending) => None,
                 ended = pacer.run(connection.as_mut()) => Some(ended),
-                () = unread.exceeded(&activity) => return,
+                () = unread.exceeded(&activity) => return false,
             };
         }
-        log_end(remote, ended);
+        log_end(remote, ended.as_ref());
+        ended.is_some()
     }
 }
 
-fn log_end(remote: SocketAddr, ended: Option<Result<(), BoxError>>) {
+fn log_end(remote: SocketAddr, ended: Option<&Result<(), BoxError>>) {
     match ended {
         Some(Ok(())) => {}
         Some(Err(error)) => tracing::debug!(%remote, %error, "a connection ended early"),

@@ -8,7 +8,7 @@
 //! - Large buffers are charged to a budget ([`SocketBuffer`]).
 //! - A socket keeps its slot and its charge until the client has acknowledged all but a few
 //!   kilobytes. If it is closed earlier, it is reset.
-//! - A closed socket lingers: it discards what still arrives, for [`limits::LINGER_WAIT`] at most.
+//! - A socket that lingers discards what still arrives, for [`limits::LINGER_WAIT`] at most.
 //!   Meanwhile it keeps its slot and its charge, and its work counts against its client's share.
 //!
 //! Source: RFC 9112, section 9.6, for closing in stages.
@@ -94,12 +94,13 @@ impl Drop for ClientSocket {
 
 impl Closer {
     /// Gives the client up to `wait` to read the rest, if the socket has been dropped. Once
-    /// `ending` is cancelled, the rest is left to the kernel, so that the node can stop.
+    /// `ending` is cancelled, the rest is left to the kernel, so that the node can stop. With a
+    /// pacer, the socket then lingers.
     pub(in crate::server) async fn close(
         mut self,
         wait: Duration,
         ending: &CancellationToken,
-        pacer: &ReadPacer,
+        pacer: Option<&ReadPacer>,
     ) {
         let Ok(mut open) = self.dropped.try_recv() else { return };
         let stream = &mut open.stream;
@@ -107,6 +108,7 @@ impl Closer {
             return;
         }
         let _set_or_gone = SockRef::from(&*stream).set_linger(None);
+        let Some(pacer) = pacer else { return };
         let _shut_or_gone = stream.shutdown().await;
         // A socket that is closed with unread bytes is reset, and a client that is still sending a
         // refused body would never see the response.
@@ -207,20 +209,12 @@ mod tests {
     use std::io::ErrorKind;
 
     use futures_util::FutureExt;
-    use skep_admission::client_connection::ClientConnection;
-    use skep_admission::fair_share::FairShares;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpSocket};
 
     use super::{
-        Budget, CancellationToken, ClientSocket, Closer, Duration, ReadPacer, SockRef, TcpStream,
-        limits,
+        Budget, CancellationToken, ClientSocket, Closer, Duration, SockRef, TcpStream, limits,
     };
-
-    async fn close(closer: Closer, wait: Duration, ending: &CancellationToken) {
-        let pacer = ReadPacer::new(ClientConnection::default(), None, FairShares::default());
-        closer.close(wait, ending, &pacer).await;
-    }
 
     /// Fills and closes the socket of a client that does not read. Returns the bytes written.
     async fn close_when_full() -> (TcpStream, Closer, usize) {
@@ -243,7 +237,7 @@ mod tests {
     async fn a_client_that_does_not_read_holds_few_bytes_and_is_reset() {
         let (mut client, closer, written) = close_when_full().await;
         assert!(written < 3 * limits::SOCKET_UNSENT_BYTES as usize, "{written} bytes");
-        close(closer, Duration::from_millis(10), &CancellationToken::new()).await;
+        closer.close(Duration::from_millis(10), &CancellationToken::new(), None).await;
         let read = client.read_to_end(&mut Vec::new()).await;
         assert_eq!(read.expect_err("the rest is gone").kind(), ErrorKind::ConnectionReset);
     }
@@ -256,8 +250,7 @@ mod tests {
             if node_stops {
                 ending.cancel();
             }
-            client.shutdown().await.expect("it is open");
-            let closed = close(closer, limits::SEND_WAIT, &ending);
+            let closed = closer.close(limits::SEND_WAIT, &ending, None);
             let ((), read) = tokio::join!(closed, client.read_to_end(&mut all));
             assert_eq!(read.expect("it ends in order"), written);
         }
