@@ -37,7 +37,6 @@ mod tokens;
 use columns::OpenColumns;
 use editions::IndexFields;
 pub(super) use editions::{FORMER_SUFFIX, former_folder};
-use encrypted_directory::EncryptedDirectory;
 use folders::NamedFolders;
 use matching::MatchClass;
 use segment_search::{BestMatches, SegmentSearch};
@@ -221,7 +220,7 @@ impl SearchIndex {
         let text_piece = schema.add_text_field("text_piece", STORED);
         let pieces_within = schema.add_bytes_field("pieces_within", INDEXED);
         let text_end = schema.add_bytes_field("text_end", STORED);
-        let index = verified(schema.open(folder, disk_key)?, folder, disk_key)?;
+        let index = schema.open(folder, disk_key)?;
         for (name, splitter) in SPLITTERS {
             index.tokenizers().register(name, splitter);
         }
@@ -441,17 +440,6 @@ impl SearchIndex {
             rank,
             own_classes: Vec::new(),
         })
-    }
-}
-
-fn verified(index: Index, folder: &Path, disk_key: Option<&DiskKey>) -> tantivy::Result<Index> {
-    let damaged = match disk_key {
-        Some(disk_key) => EncryptedDirectory::open(folder, disk_key)?.find_damage(&index)?,
-        None => index.validate_checksum()?.into_iter().min(),
-    };
-    match damaged {
-        Some(file) => Err(TantivyError::InternalError(format!("{} is damaged", file.display()))),
-        None => Ok(index),
     }
 }
 

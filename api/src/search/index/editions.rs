@@ -65,7 +65,7 @@ impl IndexFields {
         field
     }
 
-    /// Opens or creates the files. Those of another release are moved aside.
+    /// Opens or creates the files, and verifies them. Those of another release are moved aside.
     pub(super) fn open(self, folder: &Path, key: Option<&DiskKey>) -> Result<Index> {
         let mut schema = Schema::builder();
         for entry in self.entries {
@@ -81,16 +81,28 @@ impl IndexFields {
             std::fs::create_dir_all(folder)?;
             Index::open_or_create(directory(folder, key)?, schema.clone())
         };
-        match open() {
+        let index = match open() {
             Err(TantivyError::SchemaError(_)) => {
                 tracing::info!("the search index has another format and will be renewed");
                 // If an earlier renewal is unfinished, the index that it replaces has more.
                 std::fs::rename(folder, former_folder(folder))
                     .or_else(|_taken| std::fs::remove_dir_all(folder))?;
-                open()
+                open()?
             }
-            opened => opened,
-        }
+            opened => opened?,
+        };
+        verified(index, folder, key)
+    }
+}
+
+fn verified(index: Index, folder: &Path, disk_key: Option<&DiskKey>) -> Result<Index> {
+    let damaged = match disk_key {
+        Some(disk_key) => EncryptedDirectory::open(folder, disk_key)?.find_damage(&index)?,
+        None => index.validate_checksum()?.into_iter().min(),
+    };
+    match damaged {
+        Some(file) => Err(TantivyError::InternalError(format!("{} is damaged", file.display()))),
+        None => Ok(index),
     }
 }
 

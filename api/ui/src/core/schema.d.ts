@@ -1077,6 +1077,12 @@ export interface components {
             Line: number;
             Name: string;
         };
+        skepIndexedText: {
+            Bytes: number;
+            Cut: boolean;
+            LacksRoom: boolean;
+            LastWords: string;
+        };
         skepLock: {
             Deep: boolean;
             ExpiresAt: string;

@@ -71,6 +71,10 @@
     />{t`Locked by ${translatedName(lock.Owner)} since ${formatMoment(Number(lock.TakenAt))}`}
   </p>
 {/each}
+{#if !item.isFolder && !item.at}
+  {#await import('./IndexEnd.svelte') then { default: IndexEnd }}<IndexEnd {item} />
+  {:catch error}<Problem {error} />{/await}
+{/if}
 {#await import('../fields/library') then { ItemFields }}
   {#if full.value}<ItemFields item={full.value} canEdit={!!canEdit} onedited={full.refresh} />{/if}
 {:catch error}<Problem {error} />{/await}
