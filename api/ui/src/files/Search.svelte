@@ -13,11 +13,12 @@
   import Skeleton from '../ui/Skeleton.svelte';
   import AuthorFilter from './AuthorFilter.svelte';
   import Browser from './Browser.svelte';
+  import DateRange from './DateRange.svelte';
   import { labelOf } from './item';
   import { liveSearch, RESULTS_MAX } from './live-search.svelte';
   import MissingResults from './MissingResults.svelte';
   import { sorted, type Order } from './order';
-  import { FILTERS } from './search-filters';
+  import { ANY_DATES, FILTERS } from './search-filters';
   import { SECOND, stampOf } from './time/history.svelte';
 
   const TAGS_SHOWN = 6;
@@ -34,7 +35,7 @@
   const tag = $derived((!at && route.query.get('tag')) || '');
   const author = $derived((!at && route.query.get('by')) || '');
   const filters = $derived(
-    [...route.query].filter(([name, value]) => value && Object.hasOwn(FILTERS, name)),
+    [...route.query].filter(([name, value]) => value && value !== ANY_DATES && Object.hasOwn(FILTERS, name)),
   );
   const fields = $derived(
     [...route.query].filter(([name, value]) => !at && value && name.startsWith('usermeta-')),
@@ -137,17 +138,21 @@
           <Icon small name="folder" /><span class="clip">{t`Only in ${labelOf(origin)}`}</span>
         </button>{/if}
       {#each Object.entries(FILTERS) as [name, { label, options, count }] (name)}
+        {const chosen = $derived(route.query.get(name) ?? '')}
+        {const isRange = $derived(name === 'days' && chosen.includes(ANY_DATES))}
         <select
-          class={['chip', route.query.get(name) && 'chip-on']}
+          class={['chip', chosen && 'chip-on']}
           aria-label={label}
-          bind:value={() => route.query.get(name) ?? '', (value) => search({ [name]: value })}
+          bind:value={() => (isRange ? ANY_DATES : chosen), (value) => search({ [name]: value })}
         >
           <option value="">
             {label}
           </option>{#each Object.entries(options) as [value, text] (value)}<option {value}>
-              {withCount(name, text, counts ? count(value, counts) : 0)}
+              {value === ANY_DATES ? text : withCount(name, text, counts ? count(value, counts) : 0)}
             </option>{/each}
-        </select>{/each}
+        </select>
+        {#if isRange}<DateRange range={chosen} onchange={(days) => search({ days })} />{/if}
+      {/each}
       {#if !at}
         <AuthorFilter
           login={author}

@@ -18,6 +18,19 @@ interface Filter {
 const extensionsOf = (kind: string) =>
   EXTENSIONS[kind as keyof typeof EXTENSIONS]?.split(' ') ?? [];
 
+/** The value of the filter `days` that asks for a range of dates, while both ends are open. */
+export const ANY_DATES = '..';
+
+/** Returns the conditions for `FROM..TO`, in the reader's time zone. To the server, 0 is no limit. */
+function between(range: string) {
+  const [from, to] = range.split(ANY_DATES);
+  const secondsOf = (time: string) => Math.max(1, new Date(time).getTime() / 1000 || 0);
+  return {
+    MinDate: from ? secondsOf(`${from}T00:00:00`) : 0,
+    MaxDate: to ? secondsOf(`${to}T23:59:59`) : 0,
+  };
+}
+
 export const FILTERS: Record<string, Filter> = {
   kind: {
     label: t`Kind`,
@@ -45,8 +58,10 @@ export const FILTERS: Record<string, Filter> = {
       7: t`In the last week`,
       31: t`In the last month`,
       365: t`In the last year`,
+      [ANY_DATES]: t`Between two dates`,
     },
-    conditions: (days, seconds) => ({ MinDate: seconds - Number(days) * 86_400 }),
+    conditions: (days, seconds) =>
+      days.includes(ANY_DATES) ? between(days) : { MinDate: seconds - Number(days) * 86_400 },
     count: (days, { Days }) => Days[days],
   },
   size: {

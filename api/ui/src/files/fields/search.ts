@@ -21,6 +21,7 @@ export interface NodeQuery {
   Type?: string;
   Extension?: string;
   MinDate?: number;
+  MaxDate?: number;
   MinSize?: string;
 }
 
@@ -88,11 +89,12 @@ async function findByField(field: FieldDefinition, condition: string, signal: Ab
   return { items: wanted.map(({ ResolvedNode }) => itemOfNode(ResolvedNode)), gap };
 }
 
-const meets = (item: Item, { Type, Extension, MinDate = 0, MinSize }: NodeQuery) =>
+const meets = (item: Item, { Type, Extension, MinDate, MaxDate, MinSize }: NodeQuery) =>
   (!Type || item.isFolder) &&
   (!Extension || (!item.isFolder && Extension.split(',').includes(extensionOf(item)))) &&
   (!MinSize || (!item.isFolder && item.size >= Number(MinSize))) &&
-  (!MinDate || item.modified >= MinDate);
+  (!MinDate || item.modified >= MinDate) &&
+  (!MaxDate || item.modified <= MaxDate);
 
 /** Returns those of the items that the search for words finds too, under the paths that it has. */
 async function alsoFound(unsure: Item[], others: NodeQuery, signal: AbortSignal) {
