@@ -35,7 +35,9 @@
   const tag = $derived((!at && route.query.get('tag')) || '');
   const author = $derived((!at && route.query.get('by')) || '');
   const filters = $derived(
-    [...route.query].filter(([name, value]) => value && value !== ANY_DATES && Object.hasOwn(FILTERS, name)),
+    [...route.query].filter(
+      ([name, value]) => value && value !== ANY_DATES && Object.hasOwn(FILTERS, name),
+    ),
   );
   const fields = $derived(
     [...route.query].filter(([name, value]) => !at && value && name.startsWith('usermeta-')),
@@ -148,7 +150,9 @@
           <option value="">
             {label}
           </option>{#each Object.entries(options) as [value, text] (value)}<option {value}>
-              {value === ANY_DATES ? text : withCount(name, text, counts ? count(value, counts) : 0)}
+              {value === ANY_DATES
+                ? text
+                : withCount(name, text, counts ? count(value, counts) : 0)}
             </option>{/each}
         </select>
         {#if isRange}<DateRange range={chosen} onchange={(days) => search({ days })} />{/if}
