@@ -24,7 +24,7 @@ pub(crate) struct SearchTerms {
     /// True if a word may also match with one typo.
     pub(crate) with_typos: bool,
     /// True if some words of `anywhere` may be in the names of the folders above an entry. The
-    /// asker must then check each hit with [`super::SearchHit::class_for`].
+    /// asker must then check each hit with [`super::SearchHit::rank_for`].
     #[serde(default)]
     pub(crate) with_folders: bool,
     /// The user who wrote the current version. This selects only files.

@@ -4,7 +4,7 @@
 //! stays cheap. A search first looks up the folders for each of its words.
 //!
 //! Invariant: the caller may be unable to see such a folder. So each hit says how its entry itself
-//! has matched, and [`SearchHit::class_for`] accepts only the names in the caller's own path to it.
+//! has matched, and [`SearchHit::rank_for`] accepts only the names in the caller's own path to it.
 
 use tantivy::Result;
 
@@ -72,23 +72,23 @@ fn has_any(path: &str, parts: &[String]) -> bool {
 }
 
 impl SearchHit {
-    /// Returns the class of the match for a caller who sees the folders above it under the names in
+    /// Returns the rank of the match for a caller who sees the folders above it under the names in
     /// `path`, or `None` if it is no match for that caller. `patterns` are the
     /// [`SearchTerms::parts_of_folders`].
-    pub(crate) fn class_for(
+    pub(crate) fn rank_for(
         &self,
         patterns: &[Vec<String>],
         path: impl Fn() -> String,
-    ) -> Option<u8> {
+    ) -> Option<(u8, u64)> {
         let folder = MatchClass::Tag as u8;
         if self.own_classes.is_empty() || self.rank.0 > folder {
-            return Some(self.rank.0);
+            return Some(self.rank);
         }
         let path = path();
         let mut class = self.rank.0.min(self.own_classes.iter().copied().max()??);
         for (parts, own) in patterns.iter().zip(&self.own_classes) {
             class = class.min(has_any(&path, parts).then_some(folder).max(*own)?);
         }
-        Some(class)
+        Some((class, self.rank.1))
     }
 }

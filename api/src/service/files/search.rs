@@ -204,7 +204,7 @@ async fn visible_matches(
         }
     }
     // The index may have ranked a candidate by the name of a folder that the caller cannot see.
-    found.sort_by_key(|(class, (entry, _))| Reverse((*class, entry.mtime)));
+    found.sort_by_key(|(rank, _)| Reverse(*rank));
     Ok(found.into_iter().take(count).map(|(_, result)| result).collect())
 }
 
@@ -239,13 +239,13 @@ async fn locate_all(
 }
 
 /// Reads each candidate through the first folder in which the caller can see that it matches, and
-/// adds the class of that match.
+/// adds the rank of that match.
 async fn verify(
     caller: &Caller,
     folders: &mut [SearchedFolder],
     hits: &[SearchHit],
     terms: &SearchTerms,
-) -> Result<Vec<(u8, (Entry, Place))>, Failure> {
+) -> Result<Vec<((u8, u64), (Entry, Place))>, Failure> {
     let mut seen = BTreeMap::new();
     let patterns = terms.parts_of_folders();
     for folder in folders {
@@ -255,10 +255,10 @@ async fn verify(
             let mut read = folder.read(caller, &open, terms).await?;
             for hit in open {
                 if let Some(result) = read.remove(&hit.key)
-                    && let Some(class) = hit.class_for(&patterns, || folders_above(&result.1))
-                    && (!reveals_text(class) || may_read_text(caller, &result))
+                    && let Some(rank) = hit.rank_for(&patterns, || folders_above(&result.1))
+                    && (!reveals_text(rank.0) || may_read_text(caller, &result))
                 {
-                    seen.insert(hit.key, (class, result));
+                    seen.insert(hit.key, (rank, result));
                 }
             }
         }
