@@ -62,7 +62,7 @@
   {#snippet children(items)}
     <ul class="people">
       {#each grouped(items) as group}
-        {const { actor, object, updated, url } = $derived(group[0])}
+        {const { actor, object, type, updated, url } = $derived(group[0])}
         {const files = $derived(new Set(group.map(({ object }) => object.id)).size)}
         <li>
           <Avatar name={actor.name || '?'} size="m" />
@@ -72,7 +72,12 @@
                   updated,
                 )}
               </summary>{/if}
-            {#if url}
+            {#if url && type === 'Block'}
+              <p class="strong anywhere">
+                {t`${nameOf(actor)} blocked an infected file`}{@render when(updated)}
+              </p>
+              <a class="btn btn-s" href={url}>{t`Show blocked files`}</a>
+            {:else if url}
               <p class="strong anywhere">
                 {t`${nameOf(actor)} deleted or overwrote many files`}{@render when(updated)}
               </p>

@@ -80,7 +80,7 @@ export async function retrying<T>(
             () => true,
             () => false,
           );
-        } else if ([0, 502, 503, 504].includes(status)) {
+        } else if ([0, 502, 503, 504].includes(status) && !(error as ApiError).awaitsScan) {
           hasRenewed = false;
           await Promise.race([leaveNode(origin), pause(SEARCH_WAIT_MS)]);
         } else throw error;

@@ -25,6 +25,8 @@ export class ApiError extends Error {
   readonly requestId: string;
   /** The time that the server asks to wait before the next attempt, or 0. */
   readonly retryAfterMs: number;
+  /** True if a file waits for the virus scanner, which no quick retry mends. */
+  readonly awaitsScan: boolean;
 
   constructor(status: number, body: RestError, headers = new Headers()) {
     super(
@@ -32,6 +34,7 @@ export class ApiError extends Error {
     );
     this.status = status;
     this.code = body.Meta?.code ?? '';
+    this.awaitsScan = !!body.Meta?.scan;
     this.requestId = headers.get('x-request-id') ?? '';
     this.retryAfterMs = Number(headers.get('retry-after')) * 1000 || 0;
   }

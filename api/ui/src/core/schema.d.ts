@@ -936,6 +936,7 @@ export interface components {
             Findings: components["schemas"]["ScanFinding"][];
             Incomplete: string[];
             ScanningAgain: string[];
+            Unscannable: components["schemas"]["ScanFinding"][];
             Version: string;
         };
         ScrubStatus: {

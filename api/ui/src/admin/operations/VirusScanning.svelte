@@ -17,6 +17,7 @@
   import { useCluster } from '../cluster/cluster';
   import { asking } from '../menu';
   import State from '../State.svelte';
+  import ReleaseDialog from './ReleaseDialog.svelte';
   import SettingsForm from './SettingsForm.svelte';
 
   const PATH = '/a/skep/scan';
@@ -46,20 +47,43 @@
       command: skep('scan', 'again'),
     });
 
-  const menu = ({ Id, Path, Name }: Schema<'ScanFinding'>) => ({
-    name: Path || Id,
-    entries: [
-      asking({
-        label: t`Release`,
-        icon: 'check',
-        name: Path || Id,
-        text: t`The scanner has found ${Name} in it. Everybody with access can download this file and its copies again, and no later scan blocks it.`,
-        call: ['POST', `${PATH}/release/${Id}`, {}],
-        command: skep('scan', 'release', Id, '--yes'),
-      }),
-    ],
-  });
+  const scanBlocked = () =>
+    openDialog(ChangeDialog, {
+      title: t`Scan blocked files again`,
+      action: t`Start scanning`,
+      text: t`Files that the scanner finds clean now can be opened again. Use this after a false alarm has been withdrawn.`,
+      calls: [['POST', `${PATH}/again`, { Infected: true }]],
+      command: skep('scan', 'again', '--infected'),
+    });
+
+  const menuOf =
+    (isInfected: boolean) =>
+    ({ Id, Path, Name }: Schema<'ScanFinding'>) => ({
+      name: Path || Id,
+      entries: [
+        asking({
+          label: t`Release`,
+          icon: 'check',
+          name: Path || Id,
+          text: isInfected
+            ? t`The scanner has found ${Name} in it. Everybody with access can download this file and its copies again, and no later scan blocks it.`
+            : t`Everybody with access can download this file and its copies, although it may be harmful. No later scan blocks it.`,
+          call: ['POST', `${PATH}/release/${Id}`, {}],
+          command: skep('scan', 'release', Id, '--yes'),
+        }),
+      ],
+    });
 </script>
+
+{#snippet cells(finding: Schema<'ScanFinding'>)}
+  <td class="strong anywhere">
+    {finding.Path || t`A deleted file, of which copies may remain`}
+    <span class="detail">{finding.Datasource} · {finding.Id}</span>
+  </td>
+  <td class="anywhere">{finding.Name}</td>
+  <td>{finding.Author || '–'}</td>
+  <td class="nobreak">{formatWhen(Date.parse(finding.FoundAt) / 1000)}</td>
+{/snippet}
 
 <Screen
   title={t`Virus scanning`}
@@ -79,28 +103,39 @@
         {:else}<State tone="good" text={t`The scanner works: ${status.Version}`} />{/if}
       </p>
       {#if status.ScanningAgain.length}
-        <p>{t`All files are being scanned again in ${formatList(status.ScanningAgain)}.`}</p>
+        <p>{t`Files are being scanned again in ${formatList(status.ScanningAgain)}.`}</p>
       {/if}
       {#if status.Incomplete.length}
-        <p>{t`There may be more infected files in ${formatList(status.Incomplete)}.`}</p>
+        <p>{t`There may be more blocked files in ${formatList(status.Incomplete)}.`}</p>
       {/if}
       <Table
         label={t`Infected files`}
         columns={[t`File`, t`Finding`, t`Uploaded by`, t`Found`]}
         rows={status.Findings}
         empty={t`No infected file is known.`}
-        {menu}
-      >
-        {#snippet cells(finding: Schema<'ScanFinding'>)}
-          <td class="strong anywhere">
-            {finding.Path || t`A deleted file, of which copies may remain`}
-            <span class="detail">{finding.Datasource} · {finding.Id}</span>
-          </td>
-          <td class="anywhere">{finding.Name}</td>
-          <td>{finding.Author || '–'}</td>
-          <td class="nobreak">{formatWhen(Date.parse(finding.FoundAt) / 1000)}</td>
-        {/snippet}
-      </Table>
+        menu={menuOf(true)}
+        {cells}
+      />
+      {#if status.Unscannable.length}
+        <h2>{t`Blocked because they can’t be scanned`}</h2>
+        <Table
+          label={t`Blocked because they can’t be scanned`}
+          columns={[t`File`, t`Reason`, t`Uploaded by`, t`Found`]}
+          rows={status.Unscannable}
+          menu={menuOf(false)}
+          {cells}
+        />
+      {/if}
+      <div class="line wrap">
+        {#if status.Enabled && status.Findings.length + status.Unscannable.length}
+          <button class="btn btn-s" onclick={scanBlocked}>{t`Scan blocked files again`}</button>
+        {/if}
+        {#if status.Address}
+          <button class="btn btn-s" onclick={() => openDialog(ReleaseDialog, {})}>
+            {t`Release by ID…`}
+          </button>
+        {/if}
+      </div>
     {/snippet}
   </Loaded>
   <SettingsForm title={t`Scanner`} action={t`Save scanner settings`} path={PATH}>
@@ -114,7 +149,7 @@
       <Checkbox label={t`Scan files for viruses`} bind:checked={settings.Enabled} />
       <TextField
         label={t`Address of clamd`}
-        hint={t`A host and a port that every node can reach, such as 127.0.0.1:3310.`}
+        hint={t`The path of its socket on every node, such as /run/clamav/clamd.ctl, or a host and a port.`}
         bind:value={settings.Address}
       />
       <div>

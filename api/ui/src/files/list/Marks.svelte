@@ -10,6 +10,12 @@
 </script>
 
 <span class="marks">
+  {#if item.notes?.['skep:blocked']}<Icon
+      small
+      name="bad"
+      class="is-bad"
+      label={t`Blocked by the virus scanner`}
+    />{/if}
   {#if isFavourite(item)}<Icon small name="star-on" label={t`Favourite`} />{/if}
   {#if isShared('ROOM')}<Icon small name="cell" label={t`Shared in a cell`} />{/if}
   {#if isShared('LINK')}<Icon small name="link" label={t`Has a public link`} />{/if}
