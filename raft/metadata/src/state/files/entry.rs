@@ -183,7 +183,9 @@ fn lock_notes(state: &dyn ReadState, entry: EntryId) -> Result<Vec<EntryMeta>, S
     let notes = held.into_iter().filter_map(|(_, lock)| {
         let (name, json) = match lock.kind() {
             LockKind::Content => (namespace::CONTENT_LOCK, json_text(&lock.owner?.login)),
-            _ => (namespace::EDITOR_LOCK, "true".to_owned()),
+            LockKind::Editor | LockKind::Webdav | LockKind::Unspecified => {
+                (namespace::EDITOR_LOCK, "true".to_owned())
+            }
         };
         Some(EntryMeta { namespace: name.to_owned(), json })
     });
