@@ -50,8 +50,8 @@ impl GrantEdit<'_> {
         Ok(self.finish())
     }
 
-    /// Returns the grant with several actions at the entry of `place`. If they give a right and name
-    /// no policy, the policy at that entry is dropped.
+    /// Returns the grant with several actions at the entry of `place`. If they give a right and
+    /// name no policy, the policy at that entry is dropped.
     pub(super) fn set(
         mut self,
         place: &AclRow,

@@ -212,8 +212,8 @@ impl NoticeReader<'_> {
         }
         let id = record_id(&notice.actor);
         let mut user = self.caller.view().user(id)?;
-        // Unlike a change, a read or a team's hidden member is visible nowhere else. Its notice must
-        // not name a person whom the reader is not allowed to see.
+        // Unlike a change, a read or a team's hidden member is visible nowhere else. Its notice
+        // must not name a person whom the reader is not allowed to see.
         if matches!(notice.kind(), NoticeKind::Read | NoticeKind::JoinedTeam) {
             let known = Viewer::calling(self.caller).and_then(|viewer| viewer.holder(id));
             let is_known = if_allowed(known)?.flatten().is_some();

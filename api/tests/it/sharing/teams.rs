@@ -7,7 +7,7 @@ use crate::people_fixtures::{Person, column};
 use crate::shares::{cell_request, member};
 
 async fn allow(office: &Office, owner: &Person, team: &str, rows: &[(&str, &str)]) {
-    let row = |(subject, action): &(&str, &str)| json!({"Subject": subject, "Action": action, "Effect": "allow"});
+    let row = |it: &(&str, &str)| json!({"Subject": it.0, "Action": it.1, "Effect": "allow"});
     let rows = json!({"Policies": rows.iter().map(row).collect::<Vec<_>>()});
     office.node.call_as(owner, "PUT", &format!("/a/role/{team}"), rows).await;
 }

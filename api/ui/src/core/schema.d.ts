@@ -278,6 +278,7 @@ export interface components {
             Login: string;
             Members: number;
             Mine: boolean;
+            Owner: string;
             Uuid: string;
         };
         ContactsPage: {
@@ -405,6 +406,7 @@ export interface components {
         };
         idmACL: {
             Action: components["schemas"]["idmACLAction"];
+            Actions?: components["schemas"]["idmACLAction"][];
             ID: string;
             NodeID: string;
             RoleID: string;
@@ -1016,6 +1018,7 @@ export interface components {
             Items: number;
             Refused: components["schemas"]["skepRefusedMember"][];
             SeeCard: number;
+            Teams: components["schemas"]["skepForeignTeam"][];
         };
         skepCheckedImport: {
             Encoding: string;
@@ -1066,9 +1069,19 @@ export interface components {
             IsComplete: boolean;
             Recycled: components["schemas"]["skepFileSums"];
         };
+        skepForeignTeam: {
+            Editors: string[];
+            Label: string;
+            Members: string[];
+            MoreEditors: boolean;
+            MoreMembers: number;
+            RoleId: string;
+        };
         skepHandOverResponse: components["schemas"]["DoneResponse"] & {
             Ended: components["schemas"]["skepReportedShare"][];
+            HeirPolicies?: string[];
             Kept: components["schemas"]["skepReportedShare"][];
+            Narrowed?: string[];
             SyncedBy?: string[];
         };
         skepImportedAccount: {

@@ -1,6 +1,7 @@
 <script lang="ts">
   import { del, get, patch, put } from '../core/api';
   import { changed, liveResource } from '../core/changes.svelte';
+  import { formatList } from '../core/format';
   import { openDialog, report } from '../core/overlays.svelte';
   import { folderUrl } from '../core/router.svelte';
   import { session } from '../core/session.svelte';
@@ -37,6 +38,7 @@
       [t`Username`]: contact.Login,
       [t`Email`]: contact.Email,
       [t`Group`]: contact.GroupPath.slice(1),
+      [t`Owner`]: contact.Owner,
       [t`Added by`]: contact.AddedBy,
     }).filter(([, value]) => value),
   );
@@ -76,14 +78,24 @@
     });
   }
 
-  function remove() {
+  async function lossOfTeam() {
+    const { Cells } = await get<Pick<Contact, 'Cells'>>(`/a/skep/team/${id}/members`);
+    const names = formatList(Cells.map(({ Label }) => Label));
+    return [
+      t`Its members lose the access that they have through the team.`,
+      ...(names ? [t`These cells use it: ${names}.`] : []),
+      t`Cells that you can’t see may use it too.`,
+    ].join(' ');
+  }
+
+  async function remove() {
     const target = path;
     openDialog(Confirm, {
       title: t`Delete ${contact.Label}?`,
       action: t`Delete`,
       danger: true,
       text: isTeam
-        ? t`Its members lose the access that they have through the team.`
+        ? await lossOfTeam()
         : t`You can delete a contact until they first sign in. After that, ask an administrator.`,
       onsubmit: () => del(target).then(() => changed()),
     });
@@ -128,7 +140,7 @@
       </button>{/if}
     {#if contact.Mine && (isTeam || contact.CanEdit)}<button
         class="btn btn-s btn-bad"
-        onclick={remove}
+        onclick={() => report(t`That didn't work`, remove)}
       >
         {t`Delete`}
       </button>{/if}

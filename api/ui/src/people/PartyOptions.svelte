@@ -13,6 +13,9 @@
     onpick: (party: Party) => void;
   }
   let { id, options, active, loginPrefix = '', onpick }: Props = $props();
+
+  const ownerOf = ({ Mine, Owner }: Party) =>
+    Mine ? '' : t`by ${Owner || t`somebody whom you can’t see`}`;
 </script>
 
 <div {id} class="suggestions" role="listbox" aria-label={t`Suggestions`} hidden={!options.length}>
@@ -27,7 +30,9 @@
       onmousedown={(event) => event.preventDefault()}
       onclick={() => onpick(party)}
     >
-      <PartyName {party} /><span class="small soft clip">{loginPrefix}{party.Login}</span>
+      <PartyName {party} /><span class="small soft clip">
+        {party.Kind === 'team' ? ownerOf(party) : `${loginPrefix}${party.Login ?? ''}`}
+      </span>
     </button>
   {/each}
 </div>

@@ -13,6 +13,8 @@ export type VisibilityRow = Schema<'serviceResourcePolicy'>;
 export type Party = Pick<Contact, 'Uuid' | 'Label' | 'Kind'> & {
   Login?: string;
   GroupPath?: string;
+  Owner?: string;
+  Mine?: boolean;
 };
 
 export const PROFILES: Record<string, string> = {

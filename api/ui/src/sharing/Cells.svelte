@@ -1,4 +1,4 @@
-<!-- Lists the cells that the person can open. -->
+<!-- Lists the cells that the person can open, and those that are only visible to them. -->
 <script lang="ts">
   import { folderUrl } from '../core/router.svelte';
   import { session } from '../core/session.svelte';
@@ -6,7 +6,9 @@
   import Shell from '../shell/Shell.svelte';
   import Icon from '../ui/Icon.svelte';
   import Screen from '../ui/Screen.svelte';
+  import ShareList from './ShareList.svelte';
 
+  const ONLY_VISIBLE = { ShareType: 'CELLS', OnlyVisible: true };
   const cells = $derived(session.workspaces.filter(({ isCell }) => isCell));
 </script>
 
@@ -33,6 +35,11 @@
         </li>
       {/each}
     </ul>
+    <section>
+      <h2>{t`Visible to you`}</h2>
+      <p class="small soft">{t`You see who is in these cells. For their files, ask the owner.`}</p>
+      <ShareList filter={ONLY_VISIBLE} empty={t`There is nothing here yet.`} />
+    </section>
   </Screen>
 </Shell>
 

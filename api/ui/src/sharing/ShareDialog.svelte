@@ -26,6 +26,7 @@
   import Problem from '../ui/Problem.svelte';
   import TextField from '../ui/TextField.svelte';
   import { refuseIfOver } from './expiry';
+  import ForeignTeam from './ForeignTeam.svelte';
   import MemberAccess from './MemberAccess.svelte';
   import OtherAccess from './OtherAccess.svelte';
   import PathWarning from './PathWarning.svelte';
@@ -84,6 +85,15 @@
       ? debounced<Schema<'skepCellPreview'>>('/a/skep/share/try', withMembers, signal)
       : undefined,
   );
+
+  /** Somebody else's team is added only after the dialog has said who decides its members. */
+  const awaitsTeam = $derived.by(() => {
+    const { Teams = [], Refused = [] } = preview.value ?? {};
+    const known = [...Teams, ...Refused].map(({ RoleId }) => RoleId);
+    const isUnknown = ({ Kind, Mine, Uuid }: Member) =>
+      Kind === 'team' && Mine === false && !known.includes(Uuid);
+    return preview.loading && members.some(isUnknown);
+  });
 
   async function create() {
     const created = await put<Cell>('/a/share/cell', withMembers);
@@ -157,7 +167,8 @@
     ? undefined
     : t`A cell is a place for the files that you share with chosen people.`}
   action={!cell ? t`Create cell` : canEdit ? t`Save cell` : undefined}
-  disabled={cell ? roots !== firstRoots && !roots.length : !knowsShares && roots.length > 0}
+  disabled={awaitsTeam ||
+    (cell ? roots !== firstRoots && !roots.length : !knowsShares && roots.length > 0)}
   {onsubmit}
   values={withMembers}
   {onclose}
@@ -227,6 +238,9 @@
     {#each cell?.Excluded ?? [] as { Label, Left }}<p class="small soft">
         {#if Left}{t`${Label} left this cell.`}{:else}{t`${Label} was removed from this cell.`}{/if}
       </p>{/each}
+    {#each preview.value?.Teams ?? [] as team (team.RoleId)}
+      <ForeignTeam {team} isTold={owner.Uuid === session.user.id} />
+    {/each}
     {#each preview.value?.Refused ?? [] as { Label, Reason }}<p class="note is-warn" role="alert">
         {t`${Label} can’t be added. ${messageOf(Reason)}`}
       </p>{/each}

@@ -77,6 +77,7 @@
     {#if hasCells}{@render trees(true)}{:else}<p class="tiny faint">
         {t`What people share with you appears here.`}
       </p>{/if}
+    <ul>{@render place('/cells', 'cell', t`All cells`)}</ul>
   {/if}
 </section>
 <ul>

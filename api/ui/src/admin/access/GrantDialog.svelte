@@ -51,44 +51,29 @@
 
   function onpick(picked: Party) {
     party = picked;
+    // All entries of a party have the same policy.
+    policy = valuesOf(rows.filter(({ RoleID }) => RoleID === picked.Uuid)).policy ?? policy;
     if (present.length === 0 || isBlock) return;
     const shown = rightsOf(present);
     if (shown in ACCESS) access = shown;
     policy = valuesOf(present).policy ?? '';
   }
 
-  const actions = $derived.by(() => {
-    if (isBlock) return [['deny', '1']];
-    const rights = [
-      ['write', access === 'rw' ? '1' : '0'],
-      ['read', access ? '1' : '0'],
+  const change = $derived.by(() => {
+    if (isBlock) return { Action: { Name: 'deny', Value: '1' } };
+    const Actions = [
+      { Name: 'write', Value: access === 'rw' ? '1' : '0' },
+      { Name: 'read', Value: access ? '1' : '0' },
+      ...(policy && canLimit ? [{ Name: 'policy', Value: policy }] : []),
     ];
-    // A policy alone would give every right, and rights alone would be unlimited. In this order,
-    // an interrupted change never gives more than was asked for.
-    const first = access === 'r' ? [['write', '0']] : [];
-    return policy && canLimit ? [...first, ['policy', policy], ...rights] : rights;
+    return { Actions };
   });
-  // Another policy replaces the present one at once. Only its removal needs a deletion, which comes
-  // first because it also deletes the rights.
-  const dropped = $derived(
-    present.filter(({ Action }) => canLimit && Action.Name === 'policy' && !policy),
-  );
-  const calls = $derived([
-    ...dropped.map(({ RoleID, WorkspaceID, NodeID, Action }): Call => [
-      'POST',
-      '/a/acl/bulk/delete',
-      { RoleID, WorkspaceID, NodeID, Action },
-    ]),
-    ...actions.map(([Name, Value]): Call => [
+  const calls: Call[] = $derived([
+    [
       'PUT',
       '/a/acl',
-      {
-        RoleID: party?.Uuid,
-        WorkspaceID: workspace.UUID,
-        NodeID: folder.value,
-        Action: { Name, Value },
-      },
-    ]),
+      { RoleID: party?.Uuid, WorkspaceID: workspace.UUID, NodeID: folder.value, ...change },
+    ],
   ]);
 </script>
 

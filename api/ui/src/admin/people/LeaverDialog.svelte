@@ -1,7 +1,7 @@
 <!-- Hands over a person's files and shares, and disables or deletes the account. -->
 <script lang="ts">
   import { get } from '../../core/api';
-  import { formatNumber } from '../../core/format';
+  import { formatList, formatNumber } from '../../core/format';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
@@ -94,6 +94,12 @@
       <HandedShares label={t`Shares that keep working`} shares={fates.Kept} />
     </Fold>
   {/if}
+  {#if heir && fates?.HeirPolicies}<p class="note is-warn anywhere" role="status">
+      {t`${heir.Label} has restrictions that ${name} doesn’t have: ${formatList(fates.HeirPolicies)}. They will apply to these files, and to everybody who uses the shares.`}
+    </p>{/if}
+  {#if heir && fates?.Narrowed}<p class="note is-warn anywhere" role="status">
+      {t`${heir.Label} has less access than ${name} to items in ${formatList(fates.Narrowed)}. Those who use these shares can lose access too.`}
+    </p>{/if}
   <Outcome icon="warn">
     {#if heir}<b class="strong">{t`${heir.Label} takes over`}</b>
       {t`their personal files, cells, teams and external contacts.`}{/if}

@@ -5,7 +5,10 @@ import { openDialog, toast } from '../../core/overlays.svelte';
 import type { Schema } from '../../core/schema';
 import EndedSharesDialog from './EndedSharesDialog.svelte';
 
-export type Fates = Pick<Schema<'skepHandOverResponse'>, 'Kept' | 'Ended' | 'SyncedBy'>;
+export type Fates = Pick<
+  Schema<'skepHandOverResponse'>,
+  'Kept' | 'Ended' | 'SyncedBy' | 'HeirPolicies' | 'Narrowed'
+>;
 
 /** `who` is a login, or the id of a deleted person. */
 export const handOverPath = (who: string) => `/a/skep/user/${encodeURIComponent(who)}/hand-over`;
