@@ -82,21 +82,22 @@ fn placed_words(text: &str, spellings: usize) -> Vec<PlacedTerm> {
 /// digits would visit a hundredth of all numbers. Without the latter, a search inside words would
 /// visit every word of every text.
 pub(super) fn word_starts(text: &str) -> Vec<PlacedTerm> {
-    let mut terms = Vec::new();
+    let mut terms = HashSet::new();
     let mut known: HashSet<String> = HashSet::new();
     let mut room = limits::INNER_TERMS_MAX;
     for word in words(text).filter(|word| !word.is_unspaced) {
         for word in word.spellings().filter(|word| known.insert((*word).to_owned())) {
             let ends = word.char_indices().map(|(start, letter)| start + letter.len_utf8());
             let ends = ends.take(limits::PREFIX_LETTERS_MAX).skip(limits::START_LETTERS_MIN - 1);
-            terms.extend(ends.map(|end| (0, word[..end].to_owned())));
+            terms.extend(ends.map(|end| word[..end].to_owned()));
             for end in long_ends(word).take(room) {
-                terms.push((0, end.to_owned()));
+                terms.insert(end.to_owned());
                 room -= 1;
             }
         }
     }
-    terms
+    drop(known);
+    terms.into_iter().map(|term| (0, term)).collect()
 }
 
 /// Returns the ends of a word's runs of letters. Any match inside the word starts one of them.

@@ -22,15 +22,16 @@ async fn answer(node: &Node, words: &str) -> Value {
 
 /// Makes an index seem to take a share of the room that is left, by a sparse file.
 fn add_ballast(node: &Node, folder: &Path, divisor: u64) {
-    let ballast = File::create(folder.join("1/ballast")).unwrap();
-    ballast.set_len(node.metadata.room_bytes() / divisor).unwrap();
+    let ballast = File::create(folder.join("1/ballast")).expect("the index has a folder");
+    ballast.set_len(node.metadata.room_bytes() / divisor).expect("the index has a folder");
 }
 
 /// Makes an index look like that of another release, which lacks a field.
 fn outdate(folder: &Path) {
     let path = folder.join("1/meta.json");
-    let fields = std::fs::read_to_string(&path).unwrap();
-    std::fs::write(path, fields.replace("tag_words", "other_words")).unwrap();
+    let fields = std::fs::read_to_string(&path).expect("the index has a folder");
+    std::fs::write(path, fields.replace("tag_words", "other_words"))
+        .expect("the index has a folder");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
