@@ -3,8 +3,8 @@
 //!
 //! Invariants:
 //! - Only the scanner's explicit OK after the last byte of every piece makes a content clean.
-//! - A fault of the scanner is never stored as a verdict. A content on which a working scanner
-//!   fails twice is withheld.
+//! - A fault of the scanner is never stored as a verdict. A content is withheld if its scan fails
+//!   twice, and the scanner has passed a test in between.
 
 pub(crate) mod administration;
 mod clamd;
@@ -251,34 +251,38 @@ async fn scan_piece(
     let ScannerSettings { address, round, .. } = settings;
     let can_withhold = service.metadata().level() >= Level::FIVE;
     let length = piece.end - piece.start;
-    let mut has_failed = false;
+    let scans = service.scans();
+    let key = (datasource, content, piece.start);
+    let failed = |fault: ScanFault| {
+        note_fault(service, address, Some(&fault));
+        not_scanned()
+    };
+    let mut is_suspect = scans.is_suspect(key);
     let mut verdict = loop {
+        let _turn = if is_suspect { Some(scans.suspect_turn.acquire().await) } else { None };
         if is_silent(service, address) {
             return Err(not_scanned());
+        }
+        if is_suspect {
+            clamd::probe(address).await.map_err(failed)?;
         }
         let offset = piece.start;
         let wanted = ContentQuery { content, offset, length, ..ContentQuery::default() };
         let bytes = service.read_as_cluster(datasource, wanted).await?;
-        let fault = match clamd::scan(address, bytes, limits::scan_time(length)).await {
+        match clamd::scan(address, bytes, limits::scan_time(length)).await {
             Ok(verdict) => break verdict,
             Err(ScanFault::Unreadable(error)) => return Err(error.into()),
-            Err(ScanFault::Unfinished(reason)) if can_withhold => match clamd::probe(address).await
-            {
-                Ok(_version) if has_failed => {
-                    let kind = VerdictKind::Withheld.into();
-                    break Verdict { kind, reason, ..Verdict::default() };
-                }
-                Ok(_version) => {
-                    has_failed = true;
-                    continue;
-                }
-                Err(fault) => fault,
-            },
-            Err(fault) => fault,
-        };
-        note_fault(service, address, Some(&fault));
-        return Err(not_scanned());
+            Err(ScanFault::Unfinished(reason)) if is_suspect => {
+                break Verdict { kind: VerdictKind::Withheld.into(), reason, ..Verdict::default() };
+            }
+            Err(ScanFault::Unfinished(_)) if can_withhold => {
+                is_suspect = true;
+                scans.set_suspect(key, true);
+            }
+            Err(fault) => return Err(failed(fault)),
+        }
     };
+    scans.set_suspect(key, false);
     // An older release knows only one way to block an encrypted content.
     if verdict.blocks() && !can_withhold {
         verdict.set_kind(VerdictKind::Infected);

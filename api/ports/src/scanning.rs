@@ -1,6 +1,6 @@
 //! The way from a read to the virus scanner, which is in a higher layer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
 
 use futures_util::future::BoxFuture;
@@ -18,6 +18,11 @@ const READERS_SCANS_MAX: usize = 4;
 const PIECE_SCANS_MAX: usize = 2;
 /// The number of large contents whose scans can outlast their readers.
 const DETACHED_SCANS_MAX: usize = 64;
+/// The number of pieces whose failed scans a node remembers.
+const SUSPECTS_MAX: usize = 1_000;
+
+/// A piece of a content: its datasource, the content's id, and its offset.
+pub type ScannedPiece = (DatasourceId, u64, u64);
 
 /// The time for which a caller waits for the scan of a large content.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +55,10 @@ pub struct RunningScans {
     pub turns: Arc<Semaphore>,
     /// Limits the scans of large files' pieces.
     pub piece_turns: Semaphore,
+    /// Lets one suspect be scanned at a time, so that a crash is not blamed on its neighbours.
+    pub suspect_turn: Semaphore,
+    /// The pieces whose last scan did not finish. Such a piece may have crashed the scanner.
+    suspects: Mutex<BTreeSet<ScannedPiece>>,
     detached: Mutex<JoinSet<()>>,
     /// A lock for each content that a reader is waiting for, by datasource and content.
     contents: Mutex<BTreeMap<(DatasourceId, u64), Weak<Semaphore>>>,
@@ -62,6 +71,8 @@ impl Default for RunningScans {
         Self {
             turns: Arc::new(Semaphore::new(READERS_SCANS_MAX)),
             piece_turns: Semaphore::new(PIECE_SCANS_MAX),
+            suspect_turn: Semaphore::new(1),
+            suspects: Mutex::default(),
             detached: Mutex::default(),
             contents: Mutex::default(),
             silence: Mutex::default(),
@@ -92,6 +103,23 @@ impl RunningScans {
         let mut detached = self.detached.lock().expect("no holder of this lock panics");
         while detached.try_join_next().is_some() {}
         detached.spawn(scan);
+    }
+
+    /// Returns true if the last scan of this piece did not finish.
+    pub fn is_suspect(&self, piece: ScannedPiece) -> bool {
+        self.suspects.lock().expect("no holder of this lock panics").contains(&piece)
+    }
+
+    /// Remembers whether the scan of this piece has failed to finish.
+    pub fn set_suspect(&self, piece: ScannedPiece, is_suspect: bool) {
+        let mut suspects = self.suspects.lock().expect("no holder of this lock panics");
+        suspects.remove(&piece);
+        if is_suspect {
+            if suspects.len() == SUSPECTS_MAX {
+                suspects.pop_first();
+            }
+            suspects.insert(piece);
+        }
     }
 
     /// Returns a guard that ends the detached scans.

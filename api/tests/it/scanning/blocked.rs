@@ -1,5 +1,8 @@
 //! Files that the scanner cannot judge, or has misjudged, stay blocked but have a way out.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -22,7 +25,8 @@ async fn mark(node: &Node, path: &str) -> Value {
 }
 
 async fn recheck(node: &Node) {
-    assert_eq!(node.scanner("POST", "/again", json!({"Infected": true})).await.status, 200);
+    let answer = node.scanner("POST", "/again", json!({"Infected": true})).await;
+    assert_eq!(answer.status, 200, "{}", answer.text());
     node.eventually("the end", async || node.scan_status().await["ScanningAgain"] == json!([]))
         .await;
 }
@@ -70,8 +74,11 @@ async fn a_file_that_is_encrypted_or_fails_the_scanner_is_withheld() {
     node.stop().await;
 }
 
-/// Calls a content clean, unless its bytes ask for a limit, for an error or for no answer.
-async fn answer_as_asked(socket: TcpStream) -> std::io::Result<()> {
+/// Calls a content clean, unless its bytes ask for a limit, an error, no answer or a crash.
+async fn answer_as_asked(socket: TcpStream, is_down: Arc<AtomicBool>) -> std::io::Result<()> {
+    if is_down.load(Ordering::SeqCst) {
+        return Ok(());
+    }
     let mut socket = BufReader::new(socket);
     let mut command = Vec::new();
     socket.read_until(0, &mut command).await?;
@@ -86,6 +93,10 @@ async fn answer_as_asked(socket: TcpStream) -> std::io::Result<()> {
         (Some(b'L'), _) => "stream: Heuristics.Limits.Exceeded.MaxFiles FOUND\0",
         (_, Some(b'E')) => "stream: Can't allocate memory ERROR\0",
         (_, Some(b'N')) => "",
+        (_, Some(b'C')) => {
+            is_down.store(true, Ordering::SeqCst);
+            ""
+        }
         (_, Some(b'?')) => "nonsense\0",
         _ => "stream: OK\0",
     };
@@ -97,11 +108,14 @@ async fn only_an_error_or_a_missing_answer_withholds_and_no_limit_hides_it() {
     const PIECE: usize = 2 << 20;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
+    let is_down = Arc::new(AtomicBool::new(false));
+    let shared = Arc::clone(&is_down);
     let mut server = JoinSet::new();
     server.spawn(async move {
         let mut clients = JoinSet::new();
         for _client in 0..500 {
-            clients.spawn(answer_as_asked(listener.accept().await.expect("a client").0));
+            let (socket, _) = listener.accept().await.expect("a client");
+            clients.spawn(answer_as_asked(socket, Arc::clone(&shared)));
         }
     });
     let node = Node::start().await;
@@ -112,6 +126,18 @@ async fn only_an_error_or_a_missing_answer_withholds_and_no_limit_hides_it() {
         let answer = node.dav("GET", "/dav/common-files/a", &[], "").await;
         assert_eq!(answer.status.as_u16(), status, "{}", &text[..1]);
     }
+
+    // A file that crashes the scanner is withheld the second time, but not one that waits for it.
+    node.write("common-files/crash", "C").await;
+    node.write("common-files/innocent", "text").await;
+    for status in [503, 403] {
+        assert_eq!(node.read("common-files/crash").await, Err(status));
+        for _attempt in 0..2 {
+            assert_eq!(node.read("common-files/innocent").await, Err(503));
+        }
+        is_down.store(false, Ordering::SeqCst);
+    }
+    assert!(node.read("common-files/innocent").await.is_ok());
 
     // The page learns of a missing scan when it asks for an archive's address.
     node.write("common-files/a", "?").await;
