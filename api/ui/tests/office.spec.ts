@@ -1,6 +1,6 @@
 import type { Page } from '@playwright/test';
 import { startEditor } from './support/editor';
-import { choose, folderWith } from './support/files';
+import { choose, folderWith, names } from './support/files';
 import { expect, signIn, test } from './support/fixture';
 import { inspect } from './support/inspect';
 import { fill, press, submit } from './support/steps';
@@ -53,6 +53,54 @@ test('two people edit a new document through two nodes', async ({
 
     expect(String(await bob.get(path))).toMatch(/one\nBob.*two\n.*three\nBob.*four$/);
     await bob.put(path, 'a sync client');
+  } finally {
+    editor.stop();
+    await admin.call('DELETE', '/a/skep/office');
+  }
+});
+
+test('a click only views slides, and a colleague unlocks an open file @long', async ({
+  page,
+  admin,
+  cluster,
+}) => {
+  const editor = await startEditor(cluster.nodes.map(({ api }) => api));
+  try {
+    const settings = {
+      EditorUrl: editor.url,
+      Networks: ['127.0.0.1'],
+      SkepUrl: cluster.nodes[0].api,
+    };
+    await admin.call('PUT', '/a/skep/office', settings);
+    const folder = await folderWith(admin);
+    const path = `${folder}/Talk.pptx`;
+    await admin.put(path, 'slides');
+    const bob = await admin.createUser('Bob');
+    await signIn(page, bob, `/f/${folder}`);
+    const viewed = page.waitForEvent('popup');
+    await names(page).click();
+    await expect((await viewed).frameLocator('iframe').getByText('Viewing Talk')).toBeVisible();
+    await admin.put(path, 'a sync client');
+
+    const opened = page.waitForEvent('popup');
+    await choose(page, 'Talk.pptx', 'Edit');
+    const tab = await opened;
+    await write(tab, 'one');
+    const mark = page.getByRole('img', { name: 'Open in the office editor' });
+    await expect(mark).toBeVisible();
+    await inspect(page, 'open-file');
+    await choose(page, 'Talk.pptx', 'Unlock');
+    await expect(page.getByRole('dialog')).toContainText('can go on saving');
+    await inspect(page, 'unlock');
+    await submit(page, 'Unlock');
+    await expect(mark).toBeHidden();
+    await write(tab, 'two');
+    expect(String(await bob.get(path))).toMatch(/one\n.*two$/);
+
+    await page.context().clearCookies();
+    await signIn(page, admin, '/admin/office');
+    await expect(page.getByText(`Browsers open it at ${editor.url}`)).toBeVisible();
+    await inspect(page, 'office-origin');
   } finally {
     editor.stop();
     await admin.call('DELETE', '/a/skep/office');

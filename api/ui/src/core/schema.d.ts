@@ -674,6 +674,7 @@ export interface components {
             Viewed: string[];
         };
         OfficeReport: {
+            BrowserOrigin: string;
             Enabled: boolean;
             Formats: components["schemas"]["OfficeFormats"];
             LastRefusal: string;

@@ -92,7 +92,7 @@
 
   function open(item: Item) {
     if (item.isFolder) navigate(folderUrl(item.path, item.at));
-    else if (needsOffice(item)) openInOffice(item.id);
+    else if (needsOffice(item)) openInOffice(item.id, '?view');
     else previewed = item;
   }
 

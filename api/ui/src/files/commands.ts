@@ -1,6 +1,5 @@
 // The one table of commands behind the menu, the selection bar and the keyboard.
 
-import { del, encodePath } from '../core/api';
 import {
   confirm,
   copyPrivateLink,
@@ -11,7 +10,6 @@ import {
 import { itemUrl, navigate } from '../core/router.svelte';
 import { session, workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
-import { displayNameOf } from '../people/names.svelte';
 import { askToAdd } from '../sharing/adding';
 import { openLinkDialog } from '../sharing/link-dialog';
 import ShareDialog from '../sharing/ShareDialog.svelte';
@@ -29,6 +27,7 @@ import {
   extensionOf,
   isChangeable,
   isFavourite,
+  isInEditor,
   isWithin,
   lockedBy,
   outermost,
@@ -190,14 +189,16 @@ function changeCommands(items: Item[], listing?: Listing): Command[] {
     {
       label: t`Lock`,
       icon: 'lock',
-      when: canEditOne && !item.isFolder && !holder,
+      when: canEditOne && !item.isFolder && !holder && !isInEditor(item),
       run: () => operations.setNote(items, 'content_lock', session.user.login),
     },
     {
       label: t`Unlock`,
       icon: 'lock',
-      when: canEditOne && holder && (holder === session.user.login || session.user.admin),
-      run: () => unlock(item),
+      when:
+        canEditOne &&
+        (isInEditor(item) || holder === session.user.login || (holder && session.user.admin)),
+      run: async () => (await import('./unlocking')).unlock(item),
     },
   ];
 }
@@ -295,14 +296,6 @@ export async function confirmDeletion(items: Item[]) {
   const agrees = await confirm(question);
   if (agrees) await operations.deletePermanently(items);
   return agrees;
-}
-
-async function unlock(item: Item) {
-  if (lockedBy(item) === session.user.login) return operations.setNote([item], 'content_lock', '');
-  const text = t`${displayNameOf(lockedBy(item))} locked it and may still be working on it.`;
-  if (await confirm({ title: t`Unlock ${item.name}?`, text, action: t`Unlock` })) {
-    await del(`/a/skep/locks/${encodePath(item.path)}`);
-  }
 }
 
 let clipboard: { items: Item[]; verb: 'copy' | 'move' } | undefined;

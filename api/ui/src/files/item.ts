@@ -99,6 +99,7 @@ export function noteOf(item: Item, namespace: string): string {
 
 export const isFavourite = (item: Item) => !!noteOf(item, 'bookmark');
 export const lockedBy = (item: Item) => noteOf(item, 'content_lock');
+export const isInEditor = (item: Item) => !!noteOf(item, 'skep:editor_lock');
 /** A deletion through a share records a path that starts at the folder with the bin. */
 export const deletedFrom = (item: Item) =>
   item.deletion?.from ??

@@ -5,9 +5,16 @@
   import { t } from '../language/language';
   import Dialog from '../ui/Dialog.svelte';
   import TextField from '../ui/TextField.svelte';
-  import { userPath, type Contact } from './contacts';
+  import { userPath, type Contact, type User } from './contacts';
+  import { tellIfInvitedAgain } from './invitations';
 
-  let { contact, onclose }: { contact: Contact; onclose: () => void } = $props();
+  interface Props {
+    contact: Contact;
+    /** The account, if the viewer looks after it. */
+    account?: User;
+    onclose: () => void;
+  }
+  let { contact, account, onclose }: Props = $props();
 
   let displayName = $state(contact.Label);
   let email = $state(contact.Email);
@@ -17,7 +24,8 @@
       ...(displayName !== contact.Label && { displayName }),
       ...(email !== contact.Email && { email }),
     };
-    await put(userPath(contact.Login), { Uuid: contact.Uuid, Attributes });
+    const saved = await put<User>(userPath(contact.Login), { Uuid: contact.Uuid, Attributes });
+    if (account) tellIfInvitedAgain(account, saved);
     changed();
   }
 </script>

@@ -22,7 +22,7 @@
     type Role,
     type User,
   } from './contacts';
-  import { sendInvitation } from './invitations';
+  import { invitationOf, isMailOn, sendInvitation } from './invitations';
   import PartyName from './PartyName.svelte';
   import TeamDialog from './TeamDialog.svelte';
   import VisibilityDialog from './VisibilityDialog.svelte';
@@ -33,6 +33,15 @@
   const isTeam = $derived(contact.Kind === 'team');
   const path = $derived(isPerson(contact) ? userPath(contact.Login) : `/a/role/${id}`);
   const members = liveResource(async (signal) => (isTeam ? membersOf(id, signal) : []));
+  const account = liveResource(async (signal) =>
+    isPerson(contact) && (contact.Mine || session.user.admin)
+      ? get<User>(path, { signal })
+      : undefined,
+  );
+  const mail = liveResource(isMailOn);
+  const isNewcomer = $derived(
+    contact.Mine && mail.value && account.value?.Attributes['skep:signed_in'] === 'false',
+  );
   const facts = $derived(
     Object.entries({
       [t`Username`]: contact.Login,
@@ -40,6 +49,7 @@
       [t`Group`]: contact.GroupPath.slice(1),
       [t`Owner`]: contact.Owner,
       [t`Added by`]: contact.AddedBy,
+      [t`Invitation`]: account.value && invitationOf(account.value)?.text,
     }).filter(([, value]) => value),
   );
 
@@ -61,9 +71,11 @@
     const { Login } = contact;
     openDialog(Confirm, {
       title: contact.Label,
-      text: t`The person who added this contact has left. Send an invitation only if you know that ${contact.Email} belongs to the contact.`,
+      text: contact.AwaitsInvitation
+        ? t`The person who added this contact has left. Send an invitation only if you know that ${contact.Email} belongs to the contact.`
+        : t`${contact.Email} gets a link at which the contact chooses a password.`,
       action: t`Invite`,
-      onsubmit: () => sendInvitation(Login),
+      onsubmit: () => sendInvitation(Login).then(() => changed()),
     });
   }
 
@@ -110,12 +122,15 @@
       >
         <Icon name="cell" small />{t`New cell`}
       </button>{/if}
-    {#if contact.AwaitsInvitation && contact.Email}<button class="btn btn-s" onclick={invite}>
+    {#if (contact.AwaitsInvitation || isNewcomer) && contact.Email}<button
+        class="btn btn-s"
+        onclick={invite}
+      >
         <Icon name="mail" small />{t`Invite`}
       </button>{/if}
     {#if isPerson(contact) && contact.CanEdit && id !== session.user.id}<button
         class="btn btn-s"
-        onclick={() => openDialog(ContactDialog, { contact })}
+        onclick={() => openDialog(ContactDialog, { contact, account: account.value })}
       >
         <Icon name="edit" small />{t`Edit contact`}
       </button>{/if}

@@ -10,7 +10,9 @@ interface Document {
   lines: string[];
 }
 
-type FileInfo = Record<'BaseFileName' | 'LastModifiedTime' | 'UserFriendlyName', string>;
+type FileInfo = Record<'BaseFileName' | 'LastModifiedTime' | 'UserFriendlyName', string> & {
+  UserCanWrite: boolean;
+};
 
 export async function startEditor(nodes: string[]) {
   const documents = new Map<string, Document>();
@@ -19,8 +21,8 @@ export async function startEditor(nodes: string[]) {
   async function answer(request: IncomingMessage) {
     const { pathname, searchParams } = new URL(request.url!, url);
     if (pathname === '/hosting/discovery') {
-      const action = `<action name="edit" ext="docx" urlsrc="${url}/edit?"/>`;
-      return `<wopi-discovery><net-zone><app>${action}</app></net-zone></wopi-discovery>`;
+      const action = (ext: string) => `<action name="edit" ext="${ext}" urlsrc="${url}/edit?"/>`;
+      return `<wopi-discovery><net-zone><app>${action('docx')}${action('pptx')}</app></net-zone></wopi-discovery>`;
     }
     const form = new URLSearchParams(await text(request));
     const token = form.get('access_token')!;
@@ -35,6 +37,7 @@ export async function startEditor(nodes: string[]) {
       return sent;
     }
     const info = (await (await call('')).json()) as FileInfo;
+    if (!info.UserCanWrite) return `<!doctype html><h1>Viewing ${info.BaseFileName}</h1>`;
     if (!documents.has(source)) {
       await call('/contents');
       await call('', 'LOCK');

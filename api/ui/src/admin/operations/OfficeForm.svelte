@@ -78,8 +78,11 @@
     </span>
   </p>
   <Loaded resource={stored}>
-    {#snippet children({ Enabled, LastRefusal })}
+    {#snippet children({ Enabled, BrowserOrigin, LastRefusal })}
       {#if Enabled}<p><State tone="good" text={t`Office editing is on`} /></p>{/if}
+      {#if BrowserOrigin}<p class="soft anywhere">
+          {t`Browsers open it at ${BrowserOrigin}`}
+        </p>{/if}
       <Problem error={LastRefusal} />
       {#if values}
         <TextField
@@ -106,6 +109,7 @@
       <Problem {error} />
       {#if tested}<Outcome icon="good">
           {t`The editor answers. It edits these files: ${tested.Formats.Edited.join(', ')}`}
+          <br /><span class="anywhere">{t`Browsers open it at ${tested.BrowserOrigin}`}</span>
         </Outcome>{/if}
       <div class="buttons">
         <button class="btn btn-main" disabled={isBusy}>{t`Save and switch on`}</button>

@@ -30,7 +30,10 @@
 
   const mail = liveResource(isMailOn);
   const offered = resource(async (signal) => people ?? (await listNewcomers(signal)));
-  const unticked = new SvelteSet<string>();
+  /** The logins whose tick is not as it was at first. */
+  const toggled = new SvelteSet<string>();
+  const startsTicked = ({ invitation }: Newcomer) => !!people || !invitation?.isValid;
+  const isTicked = (person: Newcomer) => startsTicked(person) !== toggled.has(person.login);
   const failures = new SvelteMap<string, string>();
   let invited = $state.raw<string[]>([]);
   let progress = $state<{ done: number; total: number }>();
@@ -44,13 +47,14 @@
   const reachable = $derived(left.filter(({ email }) => email));
   const rankOf = ({ login, email }: Newcomer) => (failures.has(login) ? 0 : email ? 1 : 2);
   const rows = $derived(left.toSorted((one, other) => rankOf(one) - rankOf(other)));
-  const chosen = $derived(reachable.filter(({ login }) => !unticked.has(login)));
+  const chosen = $derived(reachable.filter(isTicked));
   const calls = $derived(chosen.map(({ login }): Call => ['POST', invitePath(login), {}]));
 
   $effect(() => () => (isClosed = true));
 
-  function tick(some: Newcomer[], isTicked: boolean) {
-    for (const { login } of some) unticked[isTicked ? 'delete' : 'add'](login);
+  function tick(some: Newcomer[], is: boolean) {
+    for (const person of some)
+      toggled[is === startsTicked(person) ? 'delete' : 'add'](person.login);
   }
 
   /** Returns false if this person was refused. Other failures would repeat, so they end the run. */
@@ -92,7 +96,7 @@
   disabled={!mail.value || !chosen.length}
   {calls}
   {onsubmit}
-  values={[...unticked]}
+  values={[...toggled]}
   {onclose}
 >
   {#if mail.value === false}<MailIsOff />{/if}
@@ -112,20 +116,21 @@
       />{/if}
     <ul class="people" aria-label={t`People`}>
       {#each rows.slice(offset, offset + PAGE_SIZE) as person (person.login)}
-        {const { login, name, email } = $derived(person)}
+        {const { login, name, email, invitation } = $derived(person)}
         <li>
           <label class="choice grow">
             <input
               class="tick"
               type="checkbox"
               disabled={!email || !!progress}
-              bind:checked={() => !!email && !unticked.has(login), (is) => tick([person], is)}
+              bind:checked={() => !!email && isTicked(person), (is) => tick([person], is)}
             />
             <span class="anywhere">
               <bdi>{name}</bdi>
               <span class="detail">
                 <bdi>{login}</bdi> · <bdi>{email || t`No email address`}</bdi>
               </span>
+              {#if invitation}<span class="detail">{invitation.text}</span>{/if}
               {#if failures.has(login)}<span class="small is-bad">{failures.get(login)}</span>{/if}
             </span>
           </label>

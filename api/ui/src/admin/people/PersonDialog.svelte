@@ -8,7 +8,7 @@
   import { session } from '../../core/session.svelte';
   import { t } from '../../language/language';
   import { listRoles, partyOf, PROFILES, userPath, type User } from '../../people/contacts';
-  import { invitePath, isMailOn } from '../../people/invitations';
+  import { invitePath, isMailOn, tellIfInvitedAgain } from '../../people/invitations';
   import AmountField from '../../ui/AmountField.svelte';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Checkboxes from '../../ui/Checkboxes.svelte';
@@ -82,7 +82,8 @@
     const [account, invitation] = calls;
     if (user && roleIds !== storedRoles)
       refuseIfChanged(storedRoles, rolesOf(await get<User>(userPath(user.Login))));
-    await send([account]);
+    const saved = await send<User>([account]);
+    if (user) tellIfInvitedAgain(user, saved);
     // The account exists now, so the form must not be sent again.
     if (invitation)
       await report(t`The invitation wasn’t sent`, async () => {

@@ -5,6 +5,7 @@ import type { Schema } from '../../core/schema';
 import { session } from '../../core/session.svelte';
 import { t } from '../../language/language';
 import { userPath, type User, type UserPage } from '../../people/contacts';
+import { invitationOf } from '../../people/invitations';
 
 /** The lock that keeps a person from signing in. */
 export const DISABLED = 'logout';
@@ -52,7 +53,7 @@ export const groupOptions = (paths: string[]) =>
   Object.fromEntries(['/', ...paths].map((path) => [path, path.slice(1) || t`None`]));
 
 /** A sign-in begins a session. Requests with a personal token or with WebDAV's password do not. */
-export function lastSignInOf({ Attributes }: User) {
-  const seconds = Number(Attributes['skep:last_sign_in']);
-  return seconds ? formatWhen(seconds) : t`Never`;
+export function lastSignInOf(user: User) {
+  const seconds = Number(user.Attributes['skep:last_sign_in']);
+  return invitationOf(user)?.text ?? (seconds ? formatWhen(seconds) : t`Never`);
 }

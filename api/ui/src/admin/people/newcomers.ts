@@ -3,6 +3,7 @@
 import { query } from '../../core/api';
 import { session } from '../../core/session.svelte';
 import { partyOf, type User, type UserPage } from '../../people/contacts';
+import { invitationOf } from '../../people/invitations';
 import { DISABLED, locksOf } from './accounts';
 
 export interface Newcomer {
@@ -10,6 +11,7 @@ export interface Newcomer {
   name: string;
   /** This is empty if the account has no address. */
   email: string;
+  invitation?: ReturnType<typeof invitationOf>;
 }
 
 const SIGNED_IN = 'skep:signed_in';
@@ -28,6 +30,7 @@ export const newcomerOf = (user: User): Newcomer => ({
   login: user.Login,
   name: partyOf(user).Label,
   email: user.Attributes.email ?? '',
+  invitation: invitationOf(user),
 });
 
 /** Leaves out other people's external contacts, whose addresses no administrator has checked. */

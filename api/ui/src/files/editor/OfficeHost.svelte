@@ -12,6 +12,7 @@
     await renewToken();
     const form = await post<Schema<'OfficeForm'>>('/a/skep/office/open', {
       Uuid: location.pathname.split('/')[3],
+      ReadOnly: location.search === '?view',
       Language: new Intl.Locale(region.startsWith(language) ? region : language).baseName,
     });
     document.title = form.Name;

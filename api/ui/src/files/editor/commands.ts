@@ -7,7 +7,15 @@ import { t } from '../../language/language';
 import { changed } from '../changes';
 import { decodeFile, TEXT_BYTES_MAX } from '../content';
 import NameDialog from '../dialogs/NameDialog.svelte';
-import { extensionOf, itemOfNode, kindOf, lockedBy, RECYCLE_BIN, type Item } from '../item';
+import {
+  extensionOf,
+  isInEditor,
+  itemOfNode,
+  kindOf,
+  lockedBy,
+  RECYCLE_BIN,
+  type Item,
+} from '../item';
 
 /** Returns true if an item may be text. Only its content can tell for sure. */
 export const isEditable = (item: Item) =>
@@ -16,6 +24,7 @@ export const isEditable = (item: Item) =>
   item.size <= TEXT_BYTES_MAX &&
   !item.at &&
   !item.version &&
+  !isInEditor(item) &&
   (lockedBy(item) || session.user.login) === session.user.login &&
   !item.path.includes(`/${RECYCLE_BIN}/`) &&
   !!workspaceOf(item.path)?.canEdit;

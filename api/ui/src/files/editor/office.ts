@@ -27,8 +27,9 @@ export function officeLabel(item: Item) {
 export const needsOffice = (item: Item) =>
   /^(doc|xls|pptx?|odp)$/.test(extensionOf(item)) && !!officeLabel(item);
 
-export function openInOffice(id: string) {
-  const url = `/_/office/${id}`;
+/** An editor locks a file as soon as it may write, so a click only views it. */
+export function openInOffice(id: string, query: '' | '?view' = '') {
+  const url = `/_/office/${id}${query}`;
   if (!open(url)) location.assign(url);
 }
 

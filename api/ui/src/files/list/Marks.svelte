@@ -2,7 +2,7 @@
   import { t } from '../../language/language';
   import { displayNameOf } from '../../people/names.svelte';
   import Icon from '../../ui/Icon.svelte';
-  import { isFavourite, lockedBy, type Item } from '../item';
+  import { isFavourite, isInEditor, lockedBy, type Item } from '../item';
 
   let { item }: { item: Item } = $props();
   const shares: { Scope: string }[] = $derived(JSON.parse(item.notes?.workspaces_shares ?? '[]'));
@@ -19,6 +19,7 @@
   {#if isFavourite(item)}<Icon small name="star-on" label={t`Favourite`} />{/if}
   {#if isShared('ROOM')}<Icon small name="cell" label={t`Shared in a cell`} />{/if}
   {#if isShared('LINK')}<Icon small name="link" label={t`Has a public link`} />{/if}
+  {#if isInEditor(item)}<Icon small name="edit" label={t`Open in the office editor`} />{/if}
   {#if lockedBy(item)}<Icon
       small
       name="lock"
