@@ -135,7 +135,7 @@ fn key_value(text: &str) -> Result<(String, String), String> {
 
 impl ConfigSource {
     fn load(&self) -> Result<Config, CliError> {
-        let file = self.config.as_deref().unwrap_or(Path::new(DEFAULT_CONFIG));
+        let file = self.config.as_deref().unwrap_or_else(|| Path::new(DEFAULT_CONFIG));
         if self.config.is_none() && file.try_exists().is_ok_and(|exists| !exists) {
             return Err(CliError::usage(format!(
                 "there is no {DEFAULT_CONFIG}; name a node's configuration with --config FILE or \

@@ -206,7 +206,7 @@ pub(crate) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
         }
         DatasourceCommand::SpreadHomes(spread) => spread_homes::run(spread)?,
         DatasourceCommand::Policies(listing) => {
-            listing.print(policies(&listing.target)?, list_policies)
+            listing.print(policies(&listing.target)?, list_policies);
         }
     }
     Ok(())
