@@ -146,7 +146,9 @@
     <div class="msg">
       <Avatar {name} size="m" />
       <p class="by"><b>{name}</b><span>{formatTime(Number(message.Timestamp))}</span></p>
-      {#if file}<Attachment {...file} />{:else}<MessageText text={message.Message} />{/if}
+      {#if file}<Attachment {...file} />{:else}<MessageText
+          pieces={message.Pieces ?? [message.Message]}
+        />{/if}
       {#if room.canModerate || message.Info.AuthorUuid === session.user.id}<span class="delete">
           <IconButton
             icon="bin"
@@ -164,7 +166,7 @@
     <div class="msg soft">
       <Avatar name={session.user.name} size="m" />
       <p class="by">{outgoing.error ? messageOf(outgoing.error) : t`Sending…`}</p>
-      <MessageText text={outgoing.text} />
+      <MessageText pieces={[outgoing.text]} />
       {#if outgoing.error}<button class="btn btn-s" onclick={() => room.deliver(outgoing)}>
           {t`Send again`}
         </button>{/if}

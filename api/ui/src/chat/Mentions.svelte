@@ -17,13 +17,13 @@
   const options = $derived(word === undefined ? [] : (found.value ?? []));
 
   function look() {
-    word = /(?:^|\s)@(\S*)$/.exec(field.value.slice(0, field.selectionStart))?.[1];
+    word = /(?:^|[\s([,;"'„“‘«])@(\S*)$/.exec(field.value.slice(0, field.selectionStart))?.[1];
     active = 0;
   }
 
   function pick({ Login }: Party) {
     const caret = field.selectionStart;
-    const rest = /^\S* ?/.exec(field.value.slice(caret))![0];
+    const rest = /^[^\s)\],;"“”»]* ?/.exec(field.value.slice(caret))![0];
     field.setRangeText(`${Login} `, caret - word!.length, caret + rest.length, 'end');
     field.dispatchEvent(new Event('input', { bubbles: true }));
   }

@@ -1,22 +1,29 @@
 <!-- Shows plain text with its web addresses as links and its mentions marked. -->
 <script lang="ts">
-  let { text }: { text: string } = $props();
-  // The matches are at the odd indexes.
+  /** Every second piece is a mention. */
+  let { pieces }: { pieces: string[] } = $props();
+
   const parts = $derived(
-    text.split(/(https?:\/\/\S*[^\s.,;:!?)]|\B@[\p{L}\p{N}_.@+-]*[\p{L}\p{N}_])/u),
+    pieces.flatMap((piece, place) =>
+      place % 2
+        ? [{ text: piece, kind: 'mention' }]
+        : piece
+            .split(/(https?:\/\/\S*[^\s.,;:!?)])/u)
+            .map((text, index) => ({ text, kind: index % 2 ? 'link' : 'plain' })),
+    ),
   );
 </script>
 
 <p class="anywhere" dir="auto">
-  {#each parts as part, index}{#if index % 2 === 0}<span>
-        {part}
-      </span>{:else if part.startsWith('@')}<span class="mention">{part}</span>{:else}<a
+  {#each parts as { text, kind }}{#if kind === 'plain'}<span>
+        {text}
+      </span>{:else if kind === 'mention'}<span class="mention">{text}</span>{:else}<a
         class="textlink"
-        href={part}
+        href={text}
         target="_blank"
         rel="noreferrer"
       >
-        {part}
+        {text}
       </a>{/if}{/each}
 </p>
 

@@ -11,6 +11,8 @@ export type RoomType = 'WORKSPACE' | 'NODE';
 export interface Message {
   Uuid: string;
   Message: string;
+  /** The text in pieces of which every second one is a mention, if it has any. */
+  Pieces?: string[];
   Author: string;
   Timestamp: string;
   Position: string;

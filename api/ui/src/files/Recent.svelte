@@ -11,7 +11,7 @@
 
   let order = $state<Order>();
 
-  const found = liveSearch(() => ({ Type: 'LEAF' }));
+  const found = liveSearch(() => ({ Type: 'LEAF', LastStoredFirst: true }));
   const items = $derived(found.value?.items ?? []);
 </script>
 

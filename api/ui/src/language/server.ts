@@ -39,9 +39,3 @@ export function activityText(summary: string, actor: string, object: string) {
   const pattern = catalogue?.activity[`{0}${verb}{1}`];
   return pattern?.replace(/\{(\d)\}/g, (_, index) => [actor, object][index]) ?? summary;
 }
-
-/** Returns the server's texts that have this translation, which is given in lower case. */
-export const originalsOf = (topic: Topic, translated: string) =>
-  Object.keys(catalogue?.[topic] ?? {}).filter(
-    (key) => catalogue![topic][key].toLowerCase() === translated,
-  );

@@ -11,7 +11,9 @@
   let { workspace, children }: { workspace?: Workspace; children: Snippet } = $props();
 
   const root = resource(async (signal) => workspace && stat(workspace.slug, signal));
-  const used = $derived(Number(root.value?.notes?.ws_quota_usage ?? root.value?.size ?? 0));
+  // A total that could include hidden files is withheld, and its size is then 0.
+  const figure = $derived(root.value?.notes?.ws_quota_usage ?? (root.value?.size || undefined));
+  const used = $derived(Number(figure));
   const quota = $derived(
     Math.min(
       Number(root.value?.notes?.ws_quota) || Infinity,
@@ -27,5 +29,10 @@
   $effect(() => workspace && watchFolder(workspace.slug, root.refresh, 3000));
 </script>
 
-{#if quota < Infinity}<Level thin value={used / quota} label={text} bad={used >= quota} />{/if}
-<span class="line"><span class="grow">{root.value ? text : ''}</span>{@render children()}</span>
+{#if figure && quota < Infinity}<Level
+    thin
+    value={used / quota}
+    label={text}
+    bad={used >= quota}
+  />{/if}
+<span class="line"><span class="grow">{figure ? text : ''}</span>{@render children()}</span>

@@ -1,8 +1,9 @@
 <script lang="ts">
+  import { untrack } from 'svelte';
   import { formatDay, formatExactTime, formatMoment } from '../../core/format';
   import { dayOf, endOfDay, nowSeconds, startOfDay } from '../../core/forms';
   import { openDialog, report } from '../../core/overlays.svelte';
-  import { route } from '../../core/router.svelte';
+  import { navigate, route } from '../../core/router.svelte';
   import ChooseDialog from '../../files/dialogs/ChooseDialog.svelte';
   import { t } from '../../language/language';
   import Checkbox from '../../ui/Checkbox.svelte';
@@ -11,21 +12,25 @@
   import Icon from '../../ui/Icon.svelte';
   import Problem from '../../ui/Problem.svelte';
   import Skeleton from '../../ui/Skeleton.svelte';
+  import { actionOf } from './actions';
   import EventPanel from './EventPanel.svelte';
   import ExportDialog from './ExportDialog.svelte';
-  import { anyOf, filterOf, type Filters } from './filters';
+  import { CHOICES, filterOf, filtersIn, paramsOf, type Filters } from './filters';
   import Histogram from './Histogram.svelte';
-  import { AuditSearch, FIELDS, PROTOCOLS, type AuditEvent } from './search.svelte';
-  import { actionOf, changesOf, itemOf, personOf } from './wording';
+  import { AuditSearch, FIELDS, type AuditEvent } from './search.svelte';
+  import { changesOf, itemOf, personOf } from './wording';
 
   const DAY_SECONDS = 86_400;
-  const user = route.query.get('user');
+  const dayAgo = nowSeconds() - DAY_SECONDS;
+  const secondsIn = (name: string, otherwise: number) =>
+    /^\d{1,11}$/.test(route.query.get(name) ?? '') ? Number(route.query.get(name)) : otherwise;
 
-  let filters = $state<Filters>(user ? { UserName: anyOf('UserName', [user]) } : {});
-  let period = $state({ since: nowSeconds() - DAY_SECONDS, until: 0 });
-  let onlyRefused = $state(false);
+  let filters = $state(filtersIn(route.query));
+  let period = $state({ since: secondsIn('since', dayAgo), until: secondsIn('until', 0) });
+  let onlyRefused = $state(route.query.has('refused'));
   let field = $state<keyof Filters>('Msg');
   let typed = $state('');
+  let picked = $state('');
   let chosen = $state.raw<AuditEvent>();
 
   const terms = $derived(
@@ -39,14 +44,16 @@
   const search = $derived(new AuditSearch(text));
   const days = $derived(Math.round((nowSeconds() - period.since) / DAY_SECONDS));
   $effect(() => search.follow());
-
-  /** Typed text carries over between fields, but is no protocol. */
-  function clearIfUnfit() {
-    if (field === 'Protocol' || typed in PROTOCOLS) typed = '';
-  }
+  $effect(() => {
+    const params = paramsOf(filters);
+    if (period.since !== dayAgo) params.set('since', String(period.since));
+    if (period.until) params.set('until', String(period.until));
+    if (onlyRefused) params.set('refused', '1');
+    untrack(() => navigate(`${route.path}?${params}`.replace(/\?$/, ''), { replace: true }));
+  });
 
   async function filterBy(key: keyof Filters, text: string) {
-    const filter = await filterOf(key, text);
+    const filter = await filterOf(key, text, search.events);
     filters[key] = filter;
   }
 
@@ -55,8 +62,9 @@
 
   function addFilter(event: SubmitEvent) {
     event.preventDefault();
-    if (typed.trim()) void report(t`That didn't work`, () => filterBy(field, typed.trim()));
-    typed = '';
+    const value = CHOICES[field] ? picked : typed.trim();
+    if (value) void report(t`That didn't work`, () => filterBy(field, value));
+    typed = picked = '';
   }
 </script>
 
@@ -69,17 +77,26 @@
     </button>
   </header>
   <form class="filters" onsubmit={addFilter}>
-    <select class="input" aria-label={t`Filter by`} bind:value={field} onchange={clearIfUnfit}>
+    <select
+      class="input"
+      aria-label={t`Filter by`}
+      bind:value={field}
+      onchange={() => (picked = '')}
+    >
       {#each Object.entries(FIELDS) as [value, label]}<option {value}>{label}</option>{/each}
     </select>
-    {#if field === 'Protocol'}<select
+    {#if CHOICES[field]}<select
         class="input grow"
         required
-        aria-label={t`Protocol`}
-        bind:value={typed}
+        aria-label={FIELDS[field]}
+        bind:value={picked}
       >
-        <option value="" disabled>{t`Choose a protocol`}</option>
-        {#each Object.entries(PROTOCOLS) as [value, label]}<option {value}>{label}</option>{/each}
+        <option value="" disabled>
+          {field === 'Action' ? t`Choose an action` : t`Choose a protocol`}
+        </option>
+        {#each Object.entries(CHOICES[field] ?? {}) as [value, label]}<option {value}>
+            {label}
+          </option>{/each}
       </select>{:else}<input
         class="input grow"
         required
@@ -113,7 +130,7 @@
     <Checkbox label={t`Only refused`} bind:checked={onlyRefused} />
     {#if period.until}<Chip
         label={t`${formatMoment(period.since)} to ${formatMoment(period.until)}`}
-        onremove={() => (period = { since: nowSeconds() - DAY_SECONDS, until: 0 })}
+        onremove={() => (period = { since: dayAgo, until: 0 })}
       />{/if}
     {#each Object.keys(filters) as (keyof Filters)[] as key (key)}<Chip
         label="{FIELDS[key]}: {filters[key]?.label}"

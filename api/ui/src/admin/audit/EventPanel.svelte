@@ -6,11 +6,12 @@
   import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
   import SidePanel from '../../ui/SidePanel.svelte';
+  import { actionOf } from './actions';
   import EventChanges from './EventChanges.svelte';
   import EventDetail from './EventDetail.svelte';
   import { anyOf, type Filters } from './filters';
   import { PROTOCOLS, type AuditEvent } from './search.svelte';
-  import { actionOf, itemOf, personOf } from './wording';
+  import { itemOf, personOf } from './wording';
 
   const RELATED = [
     ['SpanUuid', t`Same request`],

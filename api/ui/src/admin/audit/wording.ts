@@ -2,41 +2,11 @@
 
 import { formatList, formatMoment } from '../../core/format';
 import { t } from '../../language/language';
-import { fromServer, originalsOf } from '../../language/server';
+import { fromServer } from '../../language/server';
 import { isVisitor, visitorOf } from '../../people/names.svelte';
 import type { AuditEvent } from './search.svelte';
 
 const ID = /(?<![^\s/[])(link-)?([\da-f]{8}(?:-?[\da-f]{4}){3}-?[\da-f]{12})(?![^\s/\],;])/g;
-const ACTIONS: Record<string, string> = {
-  'put-role': t`Save team or role`,
-  'delete-role': t`Delete team or role`,
-  'set-members': t`Change team members`,
-  'put-user': t`Save account`,
-  'export-shares': t`Export all shares`,
-  'put-user-group': t`Save group`,
-  'put-connector': t`Save connector`,
-  'delete-connector': t`Delete connector`,
-  'put-office': t`Set up office editing`,
-  'put-organisation': t`Save organisation settings`,
-};
-
-export const actionOf = ({ Action }: AuditEvent) =>
-  ACTIONS[Action] ??
-  fromServer('audit', Action)
-    .replace(/^put-/, 'save-')
-    .replaceAll('-', ' ')
-    .replace(/^./, (first) => first.toUpperCase());
-
-/** Returns the actions that the page shows under this name. */
-export function actionNamed(typed: string) {
-  const wanted = typed.toLowerCase();
-  const own = Object.keys(ACTIONS).filter((action) => ACTIONS[action].toLowerCase() === wanted);
-  return [
-    wanted.replaceAll(' ', '-').replace(/^save-/, 'put-'),
-    ...own,
-    ...originalsOf('audit', wanted),
-  ];
-}
 
 export const fieldOf = (field: string) =>
   fromServer('changes', field).replace(/^./, (first) => first.toUpperCase());

@@ -50,8 +50,10 @@
 <Thumbnail {item} />
 <Problem error={full.error} retry={full.refresh} />
 <dl class="facts">
-  <dt>{t`Size`}</dt>
-  <dd title={plural(item.size, 'byte')}>{formatBytes(item.size)}</dd>
+  {#if !item.isFolder || item.size || full.value?.notes?.['skep:files']}
+    <dt>{t`Size`}</dt>
+    <dd title={plural(item.size, 'byte')}>{formatBytes(item.size)}</dd>
+  {/if}
   <dt>{t`Changed`}</dt>
   <dd>{formatMoment(item.modified)}</dd>
   {#if !item.isFolder}
