@@ -21,7 +21,7 @@ async fn people_and_shares_are_managed_from_the_command_line() {
     the_archive_is_chosen_and_stopped(&operator);
     listings_serve_scripts(&operator);
     a_dry_run_revokes_nothing(&operator);
-    a_group_gets_a_workspace(&operator, &ana).await;
+    a_group_gets_a_workspace(&operator).await;
     guesses_are_refused(&operator);
     operator.confirm("team delete Design", "team list", "grants");
     operator.confirm("user delete carla", "user list", "tokens");
@@ -122,15 +122,16 @@ fn a_dry_run_revokes_nothing(operator: &Operator) {
     assert!(operator.try_run(&format!("{delete} --dry-run")).is_err(), "the token is gone");
 }
 
-async fn a_group_gets_a_workspace(operator: &Operator, ana: &Client) {
+async fn a_group_gets_a_workspace(operator: &Operator) {
+    let dan = operator.create_user("dan");
     operator.run("workspace create sales");
-    operator.run("user move ana /staff");
+    operator.run("user move dan /staff");
     for (permission, reads, writes) in
         [("rw", true, true), ("r", true, false), ("none", false, false)]
     {
         operator.run(&format!("workspace grant sales --group /staff --permission {permission}"));
-        let write = ana.put("/sales/a.txt", Bytes::from("a")).await;
-        let read = ana.get("/sales/a.txt").await;
+        let write = dan.put("/sales/a.txt", Bytes::from("a")).await;
+        let read = dan.get("/sales/a.txt").await;
         assert_eq!(
             (matches!(read, Ok(Some(_))), matches!(write, Outcome::Acknowledged)),
             (reads, writes),
