@@ -130,6 +130,7 @@ async fn a_group_gets_a_workspace(operator: &Operator) {
         [("rw", true, true), ("r", true, false), ("none", false, false)]
     {
         operator.run(&format!("workspace grant sales --group /staff --permission {permission}"));
+        operator.shows("workspace list", &[&format!("/staff:{permission}")]);
         let write = dan.put("/sales/a.txt", Bytes::from("a")).await;
         let read = dan.get("/sales/a.txt").await;
         assert_eq!(

@@ -11,6 +11,8 @@ use skep_cluster::admin_wire::{
     ListWorkspacesRequest, Workspace,
 };
 use skep_metadata::state::rights::bits;
+use skep_metadata::store::StateError;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::RecordId;
 use tonic::Status;
@@ -129,6 +131,15 @@ impl AdminParts {
     }
 }
 
+/// Returns the login of a user, the path of a user group, or else the id.
+fn name_of(view: &SystemView, id: RecordId) -> Result<String, StateError> {
+    Ok(match view.user(id)? {
+        Some(user) => user.login,
+        None if view.user_group(id)?.is_some() => view.group_path(id)?,
+        None => id.to_string(),
+    })
+}
+
 fn grants(
     call: &AdminCall,
     workspace: &meta::WorkspaceRecord,
@@ -139,8 +150,7 @@ fn grants(
     let mut grants = Vec::new();
     for grant in call.view.grants_on(id).map_err(|error| status(error.into()))? {
         let Ok(user) = RecordId::try_from(grant.user.as_ref()) else { continue };
-        let user = call.view.user(user).map_err(|error| status(error.into()))?;
-        let login = user.map_or_else(|| shown(&grant.user), |user| user.login);
+        let login = name_of(&call.view, user).map_err(|error| status(error.into()))?;
         let is_plain = grant.at.is_empty() && grant.root_rules.is_empty();
         let permission = match bits::of_grant(&grant).filter(|_| is_plain) {
             Some(0) => "none",
