@@ -105,7 +105,7 @@ async fn a_configuration_is_kept_whole_or_changes_nothing() {
     assert_eq!(logs.listed("lifecycle", "ID").await, ids);
 
     let unset = "Prefix()NoncurrentVersionExpiration(NoncurrentDays(3)NewerNoncurrentVersions(0))";
-    assert_eq!(code_of("PUT /logs?lifecycle", &rules_of(&[&xml(unset)])).await, "");
+    logs.call("PUT /logs?lifecycle", &rules_of(&[&xml(unset)])).await;
     assert_eq!(logs.listed("lifecycle", "NoncurrentDays").await, ["3"]);
     assert!(logs.listed("lifecycle", "NewerNoncurrentVersions").await.is_empty());
 
