@@ -33,6 +33,8 @@ export async function preloadScreens(hasConsole: boolean) {
     () => import('./people/ExternalDialog.svelte'),
     () => import('./upload/extract/ExtractDialog.svelte'),
     () => import('./sharing/AddToCellDialog.svelte'),
+    () => import('./files/bin-restore'),
+    () => import('./files/time/RestoreDialog.svelte'),
     () => import('./undo/Undo.svelte'),
     () => import('./files/preview/readers'),
     () => import('./files/preview/Archive.svelte'),

@@ -1179,6 +1179,21 @@ export interface components {
             Why?: string | null;
         };
         skepReportedShareKind: "cell" | "link";
+        skepRestoreEffect: {
+            IsTaken: boolean;
+            More: number;
+            Moved: number;
+            NeedsConsent: boolean;
+            Recycled: number;
+            Reverted: number;
+            Skipped: number;
+            SkippedNotes: string[];
+            Target: string;
+            Undeleted: number;
+        };
+        skepRestorePreview: {
+            Effects: components["schemas"]["skepRestoreEffect"][];
+        };
         skepResumableItem: {
             Path: string;
             Uuid: string;

@@ -43,6 +43,7 @@
   import { expectedItems } from './pending';
   import { closePanelOnBack, isPhone } from './preview/back';
   import { stepwise } from './stepwise.svelte';
+  import { followFolder } from './time/follow.svelte';
   import { folderHistory } from './time/history.svelte';
   import PastBar from './time/PastBar.svelte';
   import TimeRail from './time/TimeRail.svelte';
@@ -50,8 +51,10 @@
   let { path, at, workspace }: { path: string; at: string; workspace: Workspace } = $props();
 
   const folder = new LiveFolder();
+  // svelte-ignore state_referenced_locally (another path gets another component)
+  const present = followFolder(path, () => at, folder);
   const history = folderHistory(
-    () => path,
+    () => present.path,
     () => at,
   );
   let filter = $state('');

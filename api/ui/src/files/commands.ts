@@ -37,9 +37,7 @@ import {
 } from './item';
 import type { Listing } from './listing';
 import * as operations from './operations';
-import { recycle, restoreRecycled } from './recycling';
 import { downloadSelection } from './selection-download';
-import RestoreDialog from './time/RestoreDialog.svelte';
 import * as transfer from './transfer';
 
 export interface Command extends MenuEntry {
@@ -229,7 +227,7 @@ function deleteCommand(items: Item[], listing?: Listing): Command {
   async function run() {
     const parts = Map.groupBy(outermost(items), isFinal);
     if (parts.has(true) && !(await confirmDeletion(parts.get(true)!))) return;
-    if (parts.has(false)) await recycle(parts.get(false)!);
+    if (parts.has(false)) await operations.recycle(parts.get(false)!);
   }
   return {
     label,
@@ -251,7 +249,7 @@ const binCommands = (items: Item[], listing?: Listing): Command[] => [
     short: t`Restore`,
     icon: 'undo',
     when: canEdit(items, listing) && items.every(deletedFrom),
-    run: () => restoreRecycled(items),
+    run: async () => (await import('./bin-restore')).restoreRecycled(items),
   },
   {
     label: t`Restore to…`,
@@ -269,9 +267,12 @@ const pastCommands = (items: Item[]): Command[] => [
     short: t`Restore`,
     icon: 'undo',
     when: workspaceOf(items[0].path)?.canEdit,
-    run: () => openDialog(RestoreDialog, { items }),
+    run: () => askToRestore(items),
   },
 ];
+
+export const askToRestore = async (items: Item[], isRoot = false) =>
+  openDialog((await import('./time/RestoreDialog.svelte')).default, { items, isRoot });
 
 const chooseTarget = (verb: 'move' | 'copy', items: Item[], start = parentOf(items[0].path)) =>
   openDialog(MoveDialog, { verb, items, start });

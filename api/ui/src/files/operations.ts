@@ -10,7 +10,7 @@ import { describe, nameOf, parentOf, splitName, topFolderOf, type Item } from '.
 import { ifMissing, stat } from './listing';
 import { whileSaving, type Forecast } from './pending';
 
-const PATHS_PER_REQUEST = 1000;
+export const PATHS_PER_REQUEST = 1000;
 const JOB_POLL_MS = 300;
 
 export const leaves: Forecast = () => undefined;
@@ -92,16 +92,30 @@ export const remove = (items: Item[], RemovePermanently: boolean) =>
     leaves,
   );
 
+export async function recycle(items: Item[]) {
+  // The script must be there when the person presses "Undo", and perhaps leaves at once.
+  const undoing = import('./bin-restore');
+  undoing.catch(() => {});
+  await remove(items, false);
+  toast(t`${describe(items)} moved to the recycle bin`, async () =>
+    (await undoing).undoRecycling(items),
+  );
+}
+
 export async function deletePermanently(items: Item[]) {
   await remove(items, true);
   toast(t`${describe(items)} deleted permanently`);
 }
 
-/** Returns `path`, with a number in its name if it is taken. */
-export async function freePath(path: string, isFolder = false) {
+/** Returns `path`, with a number in its name if it is taken or must be avoided. */
+export async function freePath(path: string, isFolder = false, isAvoided = false) {
   const { stem, extension } = splitName({ name: nameOf(path), isFolder });
   let free = path;
-  for (let number = 2; await stat(free).catch(ifMissing); number++) {
+  for (
+    let number = 2;
+    (isAvoided && free === path) || (await stat(free).catch(ifMissing));
+    number++
+  ) {
     free = `${parentOf(path)}/${stem} (${number})${extension}`;
   }
   return free;
@@ -130,7 +144,7 @@ export const setNote = (items: Item[], Namespace: string, value: string | boolea
 export async function restoreVersion(item: Item) {
   if (!(await new Consent().isGivenFor([item.path]))) return false;
   await change([item], t`Restoring…`, () =>
-    batch([{ Type: 'REVERT', Path: item.path, VersionId: item.version }]),
+    batch([{ Type: 'REVERT', Path: item.path, Uuid: item.id, VersionId: item.version }]),
   );
   toast(t`${item.name} restored as a new version`);
 }

@@ -11,7 +11,16 @@ import { t } from '../language/language';
 import { Consent } from '../sharing/publishing';
 import { changed } from './changes';
 import { Plan, planFor, type Arrival, type Clash } from './clashes';
-import { describe, labelOf, nameOf, outermost, parentOf, pathInTime, type Item } from './item';
+import {
+  deletedFrom,
+  describe,
+  labelOf,
+  nameOf,
+  outermost,
+  parentOf,
+  pathInTime,
+  type Item,
+} from './item';
 import { list, stat } from './listing';
 import { batchIfSame, change, endOfJob, freePath, leaves, remove, runJob } from './operations';
 import { whileSaving } from './pending';
@@ -51,7 +60,9 @@ async function transfer(verb: Verb, items: Item[], { path: target, id }: Target)
   const work = new Transfer(verb);
   // A workspace cannot be moved, and its id is not that of a folder.
   const folderId = parentOf(target) ? id : undefined;
-  const arrivals = items.map((item) => ({ item, path: `${target}/${item.name}`, folderId }));
+  // A bin may have given an item a number.
+  const nameFor = (item: Item) => nameOf(deletedFrom(item)) || item.name;
+  const arrivals = items.map((item) => ({ item, path: `${target}/${nameFor(item)}`, folderId }));
   const plan = await work.run(arrivals).finally(() => changed(target));
   if (!plan) return false;
   const skipped = new Set(plan.skipped.map(({ item }) => item));

@@ -82,7 +82,7 @@ pub(super) fn plan(sight: &Sight<'_>, query: &RestoreQuery) -> Result<Found, Sta
 }
 
 /// Puts an entry of the past at the path `names`, to which the folders of `chain` lead as far as
-/// they exist. Returns `None` unless the entry is there, or that is its old place in a moved folder.
+/// they exist. Returns `None` unless the entry is there, or that is its place in a moved folder.
 fn relocated(
     was: Located,
     (base, names): (EntryId, &[String]),

@@ -6,14 +6,14 @@
     formatMoment,
     formatNumber,
   } from '../../core/format';
-  import { copyPrivateLink, openDialog } from '../../core/overlays.svelte';
+  import { copyPrivateLink, report } from '../../core/overlays.svelte';
   import { folderUrl } from '../../core/router.svelte';
   import { workspaceOf } from '../../core/session.svelte';
   import { t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
+  import { askToRestore } from '../commands';
   import type { Listing } from '../listing';
   import { SECOND, stampOf, type FolderHistory } from './history.svelte';
-  import RestoreDialog from './RestoreDialog.svelte';
 
   interface Props {
     path: string;
@@ -70,7 +70,7 @@
     <button
       class="btn"
       onclick={() =>
-        openDialog(RestoreDialog, { items: [listing.folder], isRoot: listing.root === path })}
+        report(t`That didn't work`, () => askToRestore([listing.folder], listing.root === path))}
     >
       <Icon name="undo" />{t`Restore folder…`}
     </button>

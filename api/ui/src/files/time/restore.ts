@@ -1,73 +1,63 @@
-// Restores items from their instant.
+// Restores items from their instant, as their previews have announced.
 
-import { confirm, openDialog, toast } from '../../core/overlays.svelte';
+import { openDialog, toast } from '../../core/overlays.svelte';
 import { t } from '../../language/language';
 import { Consent } from '../../sharing/publishing';
 import Failed from '../../ui/Failed.svelte';
-import { planFor, type Arrival } from '../clashes';
-import { describe, parentOf, pathInTime, trailOf, type Item } from '../item';
-import { ifMissing, stat } from '../listing';
+import { changed } from '../changes';
+import { planFor } from '../clashes';
+import { describe, parentOf, pathInTime, trailOf } from '../item';
 import { change, freePath, runJob } from '../operations';
+import { foldersOf, itemsOf, mayShare, type Restore } from '../restore-preview';
+
+export const isInOtherFolder = ({ item, Target }: Restore) =>
+  parentOf(Target) !== parentOf(item.path);
 
 /** Restores items over the present ones, or as copies beside them. Returns false if cancelled. */
-export async function restorePast(chosen: Item[], where: 'over' | 'beside') {
-  const plan = await planFor(where === 'over' ? await displacing(chosen) : []);
+export async function restorePast(chosen: Restore[], areCopies: boolean) {
+  // The dialog has said that a folder replaces its namesake.
+  const taken = chosen.filter(({ item, IsTaken }) => IsTaken && !item.isFolder && !areCopies);
+  const plan = await planFor(taken.map(({ item, Target }) => ({ item, path: Target })));
   if (!plan) return false;
-  const items = chosen.filter((item) => !plan.skipped.some((it) => it.item === item));
-  const copies = new Set(where === 'beside' ? items : plan.numbered.map(({ item }) => item));
-  // For a restore in place, the server knows whether to ask.
-  const folders = new Set([...copies].flatMap(({ path }) => trailOf(parentOf(path))));
-  if (copies.size > 0 && !(await new Consent().isGivenFor([...folders]))) return;
-  const restored: Item[] = [];
+  const restores = chosen.filter(({ item }) => !plan.skipped.some((it) => it.item === item));
+  const isCopy = ({ item }: Restore) => areCopies || plan.numbered.some((it) => it.item === item);
+  // A copy into its own folder keeps its restrictions, so only a public link needs a question.
+  const copies = restores.filter(isCopy);
+  if (!(await mayShare(restores.filter((it) => !isCopy(it) || isInOtherFolder(it))))) return;
+  const folders = new Set(copies.flatMap(({ Target }) => trailOf(parentOf(Target))));
+  if (!(await new Consent().isGivenFor([...folders])) || restores.length === 0) return;
   let skipped = 0;
   const notes: string[] = [];
-  await change(items, t`Restoring…`, async (some) => {
-    for (const item of some) {
-      if (copies.has(item)) {
-        const target = await freePath(item.path, item.isFolder);
-        const said = await runJob('copy', { nodes: [pathInTime(item)], target });
-        const note = /^done; (skipped .*)/s.exec(said)?.[1];
-        if (note) notes.push(`${item.name}: ${note}`);
-      } else {
-        const said = await restoreInPlace(item);
-        if (said === undefined) continue;
-        const found = /, (\d+) skipped \((.*)\)/s.exec(said);
-        skipped += Number(found?.[1] ?? 0);
-        if (found) notes.push(`${item.name}: ${found[2]}`);
-      }
-      restored.push(item);
+  await change(itemsOf(restores), t`Restoring…`, async (some) => {
+    for (const restore of restores.filter(({ item }) => some.includes(item))) {
+      const outcome = await (isCopy(restore) ? copy(restore) : restoreInPlace(restore));
+      skipped += outcome.skipped;
+      if (outcome.note) notes.push(`${restore.item.name}: ${outcome.note}`);
+      changed(parentOf(restore.Target));
     }
   });
-  if (restored.length === 0) return;
-  const what = describe(restored);
-  const title = skipped > 0 ? t`${what} restored, ${skipped} skipped` : t`${what} restored`;
+  const what = describe(itemsOf(restores));
+  let title = t`${what} restored`;
+  if (skipped > 0) title = t`${what} restored, ${skipped} skipped`;
+  else if (restores.some(isInOtherFolder)) title = t`${what} restored to ${foldersOf(restores)}`;
   if (notes.length > 0) openDialog(Failed, { title, error: new Error(notes.join('; ')) });
   else toast(title);
 }
 
-/** Returns the items whose names others have taken. A folder is restored into such a folder. */
-async function displacing(items: Item[]) {
-  const arrivals: Arrival[] = [];
-  for (const item of items) {
-    const now = await stat(item.path).catch(ifMissing);
-    if (now && now.id !== item.id && !(now.isFolder && item.isFolder))
-      arrivals.push({ item, path: item.path });
-  }
-  return arrivals;
+async function copy({ item, Target, Moved }: Restore) {
+  // At its own path, the copy of a folder is a restore, which would fetch its former members.
+  const target = await freePath(Target, item.isFolder, item.isFolder && Moved > 0);
+  const said = await runJob('copy', { nodes: [pathInTime(item)], target });
+  return { skipped: 0, note: /^done; (skipped .*)/s.exec(said)?.[1] };
 }
 
-/** Returns the job's message, or nothing if the person does not want new readers. */
-async function restoreInPlace(item: Item, intoShares = false): Promise<string | undefined> {
-  try {
-    return await runJob('restore-instant', { node: item.path, at: item.at, intoShares });
-  } catch (error) {
-    if ((error as Error).cause !== 'into-shares') throw error;
-    const isWanted = await confirm({
-      title: t`Restore ${describe([item])}`,
-      text: t`This puts contents where more people can see them, such as a cell or link that was created later.`,
-      action: t`Restore and share`,
-      danger: true,
-    });
-    return isWanted ? restoreInPlace(item, true) : undefined;
-  }
+async function restoreInPlace({ item, Target, NeedsConsent }: Restore) {
+  const said = await runJob('restore-instant', {
+    node: item.path,
+    at: item.at,
+    target: Target === item.path ? undefined : Target,
+    intoShares: NeedsConsent,
+  });
+  const found = /, (\d+) skipped \((.*)\)/s.exec(said);
+  return { skipped: Number(found?.[1] ?? 0), note: found?.[2] };
 }
