@@ -116,8 +116,9 @@ test('the undo of a large deletion outlasts the page @long', async ({ page, admi
   await queued;
   await page.goto('about:blank');
   const count = async () => {
-    const found = await admin.call('POST', '/a/tree/stats', { NodePaths: [`${folder}/*`] });
-    return found.Pagination?.Total;
+    const body = { NodePaths: [`${folder}/*`] };
+    const found = (await admin.call('POST', '/a/tree/stats', body)) as { Nodes?: object[] };
+    return found.Nodes?.length;
   };
   await expect.poll(count, { timeout: 80_000 }).toBe(600);
 });
