@@ -62,10 +62,12 @@ async fn the_past_returns_where_the_item_or_its_folder_is_now() {
     assert_eq!(office.id("common-files/new/z.txt").await, id);
 
     let effect = office.effect(ana, "old", &then).await;
-    assert_eq!([&effect["Reverted"], &effect["Moved"]], [1, 1], "{effect}");
+    // The real `sub` replaces the recreated one, and takes `d.txt` from it.
+    let counts = ["Undeleted", "Reverted", "Moved", "Recycled"].map(|kind| &effect[kind]);
+    assert_eq!(counts, [1, 1, 2, 2], "{effect}");
     let task = office.restore_in_place("old", &then, false).await;
-    let said = format!("1 moved back, {} removed", effect["Recycled"]);
-    assert!(task.to_string().contains(&said), "{effect}: {task}");
+    let said = "1 undeleted, 1 got an older version, 2 moved back, 2 removed";
+    assert!(task.to_string().contains(said), "{task}");
     assert_eq!(office.names(ana, "common-files/new").await, ["a.txt", "b.txt", "c.txt", "sub"]);
     assert_eq!(office.names(ana, "common-files").await, ["new", "recycle_bin"]);
 
