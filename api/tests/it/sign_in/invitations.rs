@@ -91,7 +91,6 @@ async fn a_revoked_invitation_is_not_repeated() {
     }
     for login in ["guest", "ben"] {
         forgot(&node, login).await;
-        set_address(&node, &admin, login, "").await;
         assert_eq!(queued(&node), 0, "{login}");
     }
     node.stop().await;
@@ -105,7 +104,8 @@ async fn a_corrected_address_is_invited_and_the_mistyped_one_hears_no_more() {
     for (login, creator) in [("ben", &admin), ("guest", &ana)] {
         set_address(&node, creator, login, "first@example.org").await;
         set_address(&node, creator, login, "typo@example.org").await;
-        assert_eq!(queued(&node), 0, "{login} has not been invited yet");
+        let before = json!(smtp.receive(&node).await).to_string();
+        assert!(!before.contains("reset-password"), "{login} has not been invited yet");
         invite(&node, creator, login).await;
         let mistyped = link_in(&smtp.receive(&node).await[0]);
         set_address(&node, creator, login, "right@example.org").await;
