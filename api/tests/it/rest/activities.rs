@@ -100,8 +100,8 @@ async fn an_activity_keeps_the_action_and_the_name_of_its_time() {
             .await;
         assert_eq!(moved.status, 201);
     };
-    node.write("personal-files/dismissal", "x").await;
-    rename("personal-files/dismissal", "common-files/draft").await;
+    node.write("common-files/idea", "x").await;
+    rename("common-files/idea", "common-files/draft").await;
     let id = node.stat(&admin.token, "common-files/draft").await["Uuid"].take();
     let of_file = json!({"Context": "NODE_ID", "ContextData": id});
     assert_eq!(node.dav("DELETE", "/dav/common-files/draft", &[], "").await.status, 204);
@@ -111,7 +111,7 @@ async fn an_activity_keeps_the_action_and_the_name_of_its_time() {
     let seen = summaries(&node, &bob, of_file).await;
     let lately = ["admin moved or renamed final", "admin restored draft", "admin deleted draft"];
     assert_eq!(seen[..3], lately);
-    assert!(seen[3..].iter().all(|line| line.ends_with(" draft")), "{seen:?}");
+    assert_eq!(seen[3..], ["admin moved or renamed draft", "admin created idea"]);
     node.stop().await;
 }
 
