@@ -183,7 +183,7 @@ async fn rights_and_policy_are_set_in_one_step_or_not_at_all() {
     assert_eq!(set("common-files/b", None).await, 409, "it would lift the policy on a");
     office.expect(bob, "GET common-files/a 404").await;
     assert_eq!(set("common-files/a", None).await, 200);
-    office.expect(bob, "GET common-files/a 200\nPUT common-files/a new 403").await;
+    office.expect(bob, "GET common-files/a 200\nPUT common-files/a/new.txt new 403").await;
     assert_eq!(set("common-files/a", Some("one")).await, 200);
     office.expect(bob, "GET common-files/a 404").await;
     office.node.stop().await;

@@ -118,7 +118,7 @@ async fn the_preview_counts_each_person_once_and_changes_nothing() {
     request["Room"]["Policies"] =
         json!([{"Subject": "user:eva", "Action": "READ", "Effect": "allow"}]);
     let preview = office.call("POST", "/a/skep/share/try", request).await;
-    assert_eq!(preview, json!({"Access": 2, "SeeCard": 3, "Items": 1, "Refused": []}));
+    assert_eq!(preview, json!({"Access": 2, "SeeCard": 3, "Items": 1, "Refused": [], "Teams": []}));
     assert_eq!(office.call("POST", "/a/share/resources", json!({})).await["Total"], 0);
     office.close().await;
 }
