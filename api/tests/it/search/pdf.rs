@@ -1,6 +1,7 @@
 //! Tests how the glyphs of a PDF page become words.
 
 use skep_convert::Conversion;
+use skep_convert::text::CUT_MARK;
 
 const OBJECTS: &str = "%PDF-1.7
 1 0 obj <</Type/Catalog/Pages 2 0 R>> endobj
@@ -52,7 +53,7 @@ fn forms_are_skipped_once_too_much_has_been_drawn() {
     let form = format!("BT (form) Tj ET {} /Form Do /Form Do", " ".repeat(1 << 20));
     let text = words_with_form("/Form Do (end) Tj", &form);
     assert_eq!(text.matches("form").count(), 32);
-    assert!(text.ends_with("end"), "{text}");
+    assert!(text.ends_with(&format!("end {CUT_MARK}")), "{text}");
 }
 
 #[test]
