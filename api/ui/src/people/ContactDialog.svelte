@@ -25,7 +25,7 @@
       ...(email !== contact.Email && { email }),
     };
     const saved = await put<User>(userPath(contact.Login), { Uuid: contact.Uuid, Attributes });
-    if (account) tellIfInvitedAgain(account, saved);
+    if (account) await tellIfInvitedAgain(account, saved);
     changed();
   }
 </script>

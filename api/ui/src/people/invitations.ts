@@ -1,10 +1,11 @@
 // Invitations are mails with a link at which a new person chooses their password.
 
 import { get, post } from '../core/api';
+import { changed } from '../core/changes.svelte';
 import { formatDay } from '../core/format';
 import { toast } from '../core/overlays.svelte';
 import { t } from '../language/language';
-import type { User } from './contacts';
+import { userPath, type User } from './contacts';
 
 const LIFETIME_SECONDS = 7 * 24 * 3600;
 
@@ -24,11 +25,14 @@ export function invitationOf({ Attributes }: User) {
 }
 
 /** The server invites the new address of somebody who was invited. This says whether it has. */
-export function tellIfInvitedAgain(was: User, saved: User) {
+export async function tellIfInvitedAgain(was: User, saved: User) {
   const { email } = saved.Attributes;
   if (!invitationOf(was) || !email || email === was.Attributes.email) return;
+  // The answer to the change is older than the invitation.
+  const latest = await get<User>(userPath(saved.Login));
+  changed();
   toast(
-    invitationOf(saved)
+    invitationOf(latest)
       ? t`A new invitation is on the way to ${email}`
       : t`The old invitation no longer works. Send a new one.`,
   );

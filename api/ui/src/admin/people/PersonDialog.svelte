@@ -83,7 +83,7 @@
     if (user && roleIds !== storedRoles)
       refuseIfChanged(storedRoles, rolesOf(await get<User>(userPath(user.Login))));
     const saved = await send<User>([account]);
-    if (user) tellIfInvitedAgain(user, saved);
+    if (user) await tellIfInvitedAgain(user, saved);
     // The account exists now, so the form must not be sent again.
     if (invitation)
       await report(t`The invitation wasn’t sent`, async () => {
