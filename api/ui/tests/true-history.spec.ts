@@ -97,7 +97,7 @@ test('a chat marks only the mentions that notify @long', async ({ page, admin })
   await signIn(page, ana, `/f/${cell.Slug}`);
   const text = `@nobody, see https://example.org/@${dan.login} (@${dan.login})!`;
   await say(page, text);
-  const message = page.locator('.msg:not(.soft) p');
+  const message = page.locator('.msg:not(.soft) p.anywhere');
   await expect(message.locator('.mention')).toHaveText([`@${dan.login}`]);
   await expect(message).toHaveText(text);
   await inspect(page, 'mention');
