@@ -33,6 +33,8 @@ export async function preloadScreens(hasConsole: boolean) {
     () => import('./people/ExternalDialog.svelte'),
     () => import('./upload/extract/ExtractDialog.svelte'),
     () => import('./sharing/AddToCellDialog.svelte'),
+    () => import('./files/panel/IndexEnd.svelte'),
+    () => import('./files/unlocking'),
     () => import('./files/bin-restore'),
     () => import('./files/time/RestoreDialog.svelte'),
     () => import('./undo/Undo.svelte'),
@@ -43,6 +45,11 @@ export async function preloadScreens(hasConsole: boolean) {
     () => import('./files/preview/markdown'),
     ...Object.values(others),
   ];
-  if (hasConsole) loads.push(() => import('./admin/operations/BackupState.svelte'), admin);
+  if (hasConsole)
+    loads.push(
+      () => import('./admin/operations/BackupState.svelte'),
+      admin,
+      () => import('./admin/people/ImportDialog.svelte'),
+    );
   for (const load of loads) await load().catch(() => {});
 }

@@ -41,7 +41,7 @@ pub(crate) fn refused_at(place: &Place, needs: u32, failure: Failure) -> Failure
     Failure { item: Some(Box::new(item)), ..failure }
 }
 
-/// Has a download audited that found nothing only because the file is hidden from the caller. The
+/// Audits a download that found nothing only because the file is hidden from the caller. The
 /// client gets the same answer as for a missing file.
 pub(crate) async fn audit_if_hidden<A: Action>(
     service: &Service,

@@ -23,7 +23,6 @@
   import State from '../State.svelte';
   import { DISABLED, findPeople, lastSignInOf, locksOf, PAGE_SIZE } from './accounts';
   import { canBeMailed, mailing, signingOut } from './assistance';
-  import ImportDialog from './ImportDialog.svelte';
   import InviteDialog from './InviteDialog.svelte';
   import LeaverDialog from './LeaverDialog.svelte';
   import { canBeInvited, newcomerOf } from './newcomers';
@@ -100,12 +99,14 @@
       ],
     };
   }
+
+  const openImport = async () => openDialog((await import('./ImportDialog.svelte')).default, {});
 </script>
 
 <Screen title={t`People`}>
   {#snippet actions()}<button class="btn" onclick={() => openDialog(InviteDialog, {})}>
       <Icon name="mail" />{t`Invite`}
-    </button><button class="btn" onclick={() => openDialog(ImportDialog, {})}>
+    </button><button class="btn" onclick={openImport}>
       <Icon name="upload" />{t`Import`}
     </button><button class="btn btn-main" onclick={() => openDialog(PersonDialog, {})}>
       <Icon name="person-add" />{t`New person`}

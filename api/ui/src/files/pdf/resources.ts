@@ -1,10 +1,12 @@
 // The character maps, fonts and image decoders that pdf.js asks for when a document needs them.
 
-// PDF's predefined maps include none for UTF-8 or UTF-32. The system has the other standard fonts.
+// The excluded maps are not among PDF's predefined ones, so a document that uses one embeds it. The
+// system has the other standard fonts.
 const FILES = import.meta.glob<string>(
   [
     '/node_modules/pdfjs-dist/cmaps/*.bcmap',
     '!**/*-UTF{8,32}-*',
+    '!**/{78,ETHK,GBT,HKdl,HKgccs,HKm,KSC-Johab,NWP}*.bcmap',
     '/node_modules/pdfjs-dist/standard_fonts/Foxit{Symbol,Dingbats}.pfb',
     '/node_modules/pdfjs-dist/wasm/{openjpeg,jbig2}.wasm',
   ],

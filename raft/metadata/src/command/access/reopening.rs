@@ -1,7 +1,7 @@
 //! Records the times in which a cell was open, so that it shows them again after a reopening.
 //!
 //! Invariant: a time is recorded only if the members had access throughout it, under an owner who
-//! was judged to pass on no more than the present one. In case of doubt, the past begins anew.
+//! was judged to pass on no more than the present one. In case of doubt, the past begins again.
 
 use bytes::Bytes;
 

@@ -39,7 +39,7 @@ pub(crate) fn scan_again(transaction: &mut Transaction<'_>) -> Result<Done, Stop
     Ok(Done::default())
 }
 
-/// Has the infected and the withheld contents scanned again. They stay blocked meanwhile.
+/// Orders another scan of the infected and the withheld contents. They stay blocked meanwhile.
 pub(crate) fn recheck_blocked(transaction: &mut Transaction<'_>) -> Result<Done, Stop> {
     let mut settings = enabled_scanner(transaction)?;
     settings.recheck_round += 1;
