@@ -1,5 +1,5 @@
 // Restores follow renamed folders, do what their dialog has said, and outlast the page.
-import { button, choose, folderWith, names } from './support/files';
+import { button, choose, folderWith, names, row } from './support/files';
 import { expect, signIn, test, type Client } from './support/fixture';
 import { inspect } from './support/inspect';
 import { press, submit } from './support/steps';
@@ -14,12 +14,11 @@ test('time travel and a restore follow a renamed folder @long', async ({ page, a
   await admin.put(`${top}/Thesis/ch1.txt`, 'spoilt');
   await apply(admin, move(`${top}/Thesis`, `${top}/Final`));
   await signIn(page, admin, `/f/${top}/Final`);
-  await expect(page.getByRole('button', { name: 'Previous change' })).toBeEnabled();
-  await expect(async () => {
-    if (!(await page.getByText('1 changed').isVisible())) await press(page, 'Previous change');
-    await expect(page.getByText('1 changed')).toBeVisible({ timeout: 5000 });
-  }).toPass();
+  await press(page, 'Previous change');
   await expect(page).toHaveURL(/Thesis\?at=/);
+  await expect(row(page, 'ch1.txt')).toContainText('Unchanged');
+  await press(page, 'Previous change');
+  await expect(row(page, 'ch1.txt')).toContainText('1 change since');
   await page.goto(page.url().replace('Thesis', 'Final'));
   await expect(page).toHaveURL(/Thesis\?at=/);
 

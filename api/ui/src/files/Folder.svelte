@@ -56,6 +56,7 @@
   const history = folderHistory(
     () => present.path,
     () => at,
+    () => path,
   );
   let filter = $state('');
   let onlyChanges = $state(false);

@@ -27,11 +27,29 @@ export const authorOf = (change?: Change) => displayNameOf(change?.Login ?? '');
 export const isDeletion = ({ From, To }: Change) =>
   !!From && (!To || To.includes(`/${RECYCLE_BIN}/`));
 
-export function folderHistory(path: () => string, at: () => string) {
+/** Adds the changes that a folder has had under a former path, as if it had its present one. */
+async function recentOf(path: string, former: string, signal: AbortSignal) {
+  const load = (folder: string) =>
+    get<Schema<'skepRecentChanges'>>(`/a/skep/recent/${encodePath(folder)}`, { signal });
+  const recent = await load(path);
+  if (former === path) return recent;
+  const { Changes } = await load(former);
+  const arrivedAt = recent.Changes.findLast(({ From, To }) => From && To === path)?.Stamp;
+  const moved = (it?: string | null) =>
+    it && isWithin(it, former) ? path + it.slice(former.length) : it;
+  const earlier = Changes.filter(({ Stamp }) => Stamp < (arrivedAt ?? Infinity)).map((change) => ({
+    ...change,
+    From: moved(change.From),
+    To: moved(change.To),
+  }));
+  const all = [...earlier, ...recent.Changes].sort((one, other) => one.Stamp - other.Stamp);
+  return { ...recent, Changes: all };
+}
+
+/** `path` is the folder's present path, and `shownPath` the one that it has at the instant. */
+export function folderHistory(path: () => string, at: () => string, shownPath: () => string) {
   const isPast = $derived(!!at());
-  const recent = resource((signal) =>
-    get<Schema<'skepRecentChanges'>>(`/a/skep/recent/${encodePath(path())}`, { signal }),
-  );
+  const recent = resource((signal) => recentOf(path(), shownPath(), signal));
   const present = resource(async (signal) => {
     if (!isPast) return;
     const { items = [], stretch } =
