@@ -57,3 +57,9 @@
 {#if restores.some(({ NeedsConsent }) => NeedsConsent)}
   <p class="note is-warn">{t`More people may be able to see the restored contents.`}</p>
 {/if}
+
+<style>
+  .versus td:first-child {
+    inline-size: 80%;
+  }
+</style>
