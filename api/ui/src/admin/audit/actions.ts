@@ -5,7 +5,7 @@ import { fromServer } from '../../language/server';
 
 const RECORDED = `
   abort-upload add-device add-factor add-node append-upload back-up batch begin-copy begin-job
-  cancel-job change-datasource change-grants compare copy create-cell create-datasource
+  cancel-job change-datasource change-grants clear-file compare copy create-cell create-datasource
   create-folder create-link create-webhook declare-node-lost delete delete-cell delete-connector
   delete-job delete-link delete-message delete-namespace delete-policy delete-role
   delete-security-policy delete-token delete-user delete-user-group delete-version delete-webhook
@@ -18,11 +18,11 @@ const RECORDED = `
   put-user-group put-workspace raise-level read read-inbox rebalance recover-group recycle
   refresh-lock release-file remove-device remove-factor remove-node renew-upload replace-device
   replace-node replace-voter request request-backup restore resume-worker scan-again
-  schedule-backups scrub send-mail set-bucket-rules set-device-state set-hold set-leader set-members
-  set-metadata set-password set-profile set-quota set-roles set-times set-weight set-zone sign-in
-  sign-out spread-datasource switch-sync-layout throttle-worker undrain-node unfreeze-datasource
-  unlock unwatch update-cell update-link use-factor use-version watch withdraw-join-token write-file
-  wrong-code`;
+  scan-blocked-again schedule-backups scrub send-mail set-bucket-rules set-device-state set-hold
+  set-leader set-members set-metadata set-password set-profile set-quota set-roles set-times
+  set-weight set-zone sign-in sign-out spread-datasource switch-sync-layout throttle-worker
+  undrain-node unfreeze-datasource unlock unwatch update-cell update-link use-factor use-version
+  watch withdraw-join-token write-file wrong-code`;
 
 const OWN_WORDS: Record<string, string> = {
   recycle: t`Delete`,
