@@ -217,28 +217,47 @@ async fn scan(
             break;
         }
     }
-    if is_cut
-        && worst.kind() == VerdictKind::Clean
-        && is_one_stream(service, datasource, target).await?
-    {
-        worst.set_kind(VerdictKind::Unscannable);
-        "it is compressed as a whole, and too large to be scanned in one piece"
-            .clone_into(&mut worst.reason);
+    if is_cut && !worst.blocks() {
+        return Box::pin(judge_format(service, settings, datasource, target, worst)).await;
     }
     Ok(worst)
 }
 
-/// Returns true if a content can be unpacked only from its start.
-async fn is_one_stream(
+/// Worsens the verdict on the pieces of a content, if its format hides something in them.
+async fn judge_format(
     service: &Service,
+    settings: &ScannerSettings,
     datasource: DatasourceId,
     target: &ScanTarget,
-) -> Result<bool, Failure> {
-    let length = pieces::SIGNATURE_BYTES;
-    let wanted = ContentQuery { content: target.content, length, ..ContentQuery::default() };
-    let start: Vec<Bytes> =
-        service.read_as_cluster(datasource, wanted).await?.try_collect().await?;
-    Ok(pieces::begins_stream(&start.concat()))
+    worst: Verdict,
+) -> Result<Verdict, Failure> {
+    let read = |length| {
+        let wanted = ContentQuery { content: target.content, length, ..ContentQuery::default() };
+        service.read_as_cluster(datasource, wanted)
+    };
+    let start: Vec<Bytes> = read(pieces::SIGNATURE_BYTES).await?.try_collect().await?;
+    let start = start.concat();
+    let (kind, reason) = if worst.kind() == VerdictKind::Clean && pieces::begins_stream(&start) {
+        let reason = "it is compressed as a whole, and too large to be scanned in one piece";
+        (VerdictKind::Unscannable, reason.to_owned())
+    } else if start.starts_with(b"PK")
+        && pieces::has_encrypted_member(read(target.size).await?).await?
+    {
+        let small = clamd::scan_encrypted_zip(&settings.address).await.map_err(|fault| {
+            note_fault(service, &settings.address, Some(&fault));
+            not_scanned()
+        })?;
+        if !small.blocks() {
+            (VerdictKind::Unscannable, "it is an encrypted zip archive".to_owned())
+        } else if service.metadata().level() >= Level::FIVE {
+            (VerdictKind::Withheld, small.reason)
+        } else {
+            (VerdictKind::Infected, small.reason)
+        }
+    } else {
+        return Ok(worst);
+    };
+    Ok(Verdict { kind: kind.into(), reason, ..worst })
 }
 
 async fn scan_piece(

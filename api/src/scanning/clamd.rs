@@ -22,6 +22,13 @@ pub(super) const TOO_LONG: &str = "it is longer than the scanner's StreamMaxLeng
 pub(super) const TOO_LARGE: &str = "Heuristics.Limits.Exceeded.MaxFileSize";
 /// The reason in the verdict on bytes that the scanner has taken without ever answering.
 const UNANSWERED: &str = "the scanner gave no answer";
+/// A zip archive with one stored member that is flagged as encrypted.
+const ENCRYPTED_ZIP: &[u8] = b"\
+    PK\x03\x04\x14\0\x01\0\0\0\0\0\x21\0\0\0\0\0\x20\0\0\0\x14\0\0\0\x01\0\0\0a\
+    xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx\
+    PK\x01\x02\x14\0\x14\0\x01\0\0\0\0\0\x21\0\0\0\0\0\x20\0\0\0\x14\0\0\0\x01\0\0\0\
+    \0\0\0\0\0\0\0\0\0\0\0\0\0\0a\
+    PK\x05\x06\0\0\0\0\x01\0\x01\0\x2f\0\0\0\x3f\0\0\0\0\0";
 
 type Socket = Either<TcpStream, UnixStream>;
 
@@ -56,6 +63,12 @@ pub(super) async fn probe(address: &str) -> Result<String, ScanFault> {
         return Err(ScanFault::Unexpected(verdict.reason));
     }
     ask(address, b"zVERSION\0").await
+}
+
+/// Returns the verdict on a small encrypted zip archive, which depends on `AlertEncrypted`.
+pub(super) async fn scan_encrypted_zip(address: &str) -> Result<Verdict, ScanFault> {
+    let archive = Box::pin(stream::iter([Ok(Bytes::from_static(ENCRYPTED_ZIP))]));
+    scan(address, archive, limits::scan_time(0)).await
 }
 
 /// Scans bytes. A scan may take long, but `clamd` answers pings meanwhile unless it hangs.

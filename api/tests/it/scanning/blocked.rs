@@ -8,9 +8,11 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use super::clamd::{Clamd, FILE_BYTES_MAX, MARKER};
+use super::clamd::{Clamd, FILE_BYTES_MAX, FINDING, MARKER};
 use crate::harness::Node;
 use crate::people_fixtures::{column, text_of};
+
+const PIECE: usize = 2 << 20;
 
 /// Returns a zip archive with one stored member that is flagged as encrypted.
 fn encrypted_zip() -> String {
@@ -103,13 +105,11 @@ async fn answer_as_asked(socket: TcpStream, is_down: Arc<AtomicBool>) -> std::io
     socket.write_all(answer.as_bytes()).await
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_an_error_or_a_missing_answer_withholds_and_no_limit_hides_it() {
-    const PIECE: usize = 2 << 20;
+/// Starts a scanner that answers as asked. Returns its address and its task.
+async fn start_mock(is_down: &Arc<AtomicBool>) -> (String, JoinSet<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
-    let is_down = Arc::new(AtomicBool::new(false));
-    let shared = Arc::clone(&is_down);
+    let shared = Arc::clone(is_down);
     let mut server = JoinSet::new();
     server.spawn(async move {
         let mut clients = JoinSet::new();
@@ -118,6 +118,75 @@ async fn only_an_error_or_a_missing_answer_withholds_and_no_limit_hides_it() {
             clients.spawn(answer_as_asked(socket, Arc::clone(&shared)));
         }
     });
+    (address, server)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_encrypted_zip_fares_like_a_small_one_and_never_passes_refuse() {
+    let Some(alerting) = Clamd::with_limit(MARKER, 2 * PIECE).await else { return };
+    let (lenient, _server) = start_mock(&Arc::default()).await;
+    let node = Node::start().await;
+    let padding = "x".repeat(PIECE);
+    let locked = &encrypted_zip()[..63];
+    let plain = locked.replacen('\x01', "\0", 1);
+    for (address, refuses, expected) in
+        [(&alerting.address, false, 403), (&lenient, false, 200), (&lenient, true, 403)]
+    {
+        let settings = json!({
+            "Enabled": true, "Address": address, "MaxBytes": PIECE, "RefuseUnscannable": refuses
+        });
+        node.set_scanner(settings).await;
+        for (name, first, last, status) in [
+            ("first", locked, plain.as_str(), expected),
+            ("last", plain.as_str(), locked, expected),
+            ("plain", plain.as_str(), plain.as_str(), 200),
+        ] {
+            let path = format!("common-files/{name}-{expected}-{refuses}");
+            node.write(&path, &format!("{first}{padding}{last}{path}")).await;
+            let answer = node.dav("GET", &format!("/dav/{path}"), &[], "").await;
+            assert_eq!(answer.status.as_u16(), status, "{path}");
+            assert!(status == 200 || answer.text().contains("ncrypted"), "{}", answer.text());
+        }
+    }
+    assert_eq!(column(&node.scan_status().await["Unscannable"], "/Id").len(), 2);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recheck_stores_the_present_finding_and_keeps_the_file_blocked() {
+    let signatures = [("Skep.False".to_owned(), "innocent".to_owned())];
+    let Some(old) = Clamd::with_signatures(&signatures, FILE_BYTES_MAX).await else { return };
+    let Some(new) = Clamd::finding(MARKER).await else { return };
+    let (failing, _server) = start_mock(&Arc::default()).await;
+    let node = Node::start().await;
+    node.scan_with(&old).await;
+    let worker = node.start_worker();
+    for (name, text) in [("limit", "L"), ("error", "x")] {
+        node.write(&format!("common-files/{name}"), &format!("{text} innocent {MARKER} E")).await;
+    }
+    node.wait_for_findings(2).await;
+    for (address, reasons) in
+        [(&new.address, [FINDING, FINDING]), (&failing, ["MaxFiles", "allocate memory"])]
+    {
+        node.set_scanner(json!({"Address": address})).await;
+        recheck(&node).await;
+        let findings = node.wait_for_findings(2).await.to_string();
+        for (name, reason) in ["limit", "error"].into_iter().zip(reasons) {
+            let refusal = node.dav("GET", &format!("/dav/common-files/{name}"), &[], "").await;
+            assert!(refusal.status == 403 && refusal.text().contains(reason), "{}", refusal.text());
+            assert!(findings.contains(reason) && !findings.contains("Skep.False"), "{findings}");
+        }
+    }
+    assert_eq!(node.scanner("POST", "/again", json!({})).await.status, 200);
+    assert_eq!(node.read("common-files/limit").await, Err(403));
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_error_or_a_missing_answer_withholds_and_no_limit_hides_it() {
+    let is_down = Arc::new(AtomicBool::new(false));
+    let (address, _server) = start_mock(&is_down).await;
     let node = Node::start().await;
     node.set_scanner(json!({"Enabled": true, "Address": address, "MaxBytes": PIECE})).await;
     let both = format!("L{}E", "x".repeat(PIECE));

@@ -83,13 +83,26 @@ fn put_one(transaction: &mut Transaction<'_>, new: &NewVerdict) -> Result<bool, 
     let is_infected = sent.kind() == VerdictKind::Infected;
     let stays = |was: &Verdict| was.is_final() || (was.round > sent.round && !is_infected);
     let is_rechecked = |was: &&Verdict| target.rechecks != 0 && was.stamp == target.rechecks;
-    let cleared = record.verdict.as_deref().filter(is_rechecked);
-    let cleared = cleared.filter(|was| was.blocks() && sent.kind() == VerdictKind::Clean).cloned();
+    let rechecked = record.verdict.as_deref().filter(is_rechecked).cloned();
+    let cleared = rechecked.clone().filter(|was| was.blocks() && sent.kind() == VerdictKind::Clean);
+    let file = InfectedRecord { entry: target.entry.clone(), author: target.author.clone() };
     if cleared.is_none() && record.verdict.as_deref().is_some_and(stays) {
+        // The kind stays, because an ordinary scan could lift any other.
+        if let Some(was) = rechecked.filter(|was| was.kind() == VerdictKind::Infected) {
+            let reason = if is_infected {
+                sent.reason.clone()
+            } else {
+                format!("an unscannable part ({:.200})", sent.reason)
+            };
+            if is_infected && reason != was.reason {
+                let detail = format!("{reason} in content {}", content.0);
+                write_audit_line(transaction, "find-virus", &file, detail)?;
+            }
+            verdict::put(transaction, content, record, Verdict { reason, ..was }, &file);
+        }
         return Ok(false);
     }
     let stamp = transaction.stamp();
-    let file = InfectedRecord { entry: target.entry.clone(), author: target.author.clone() };
     verdict::put(transaction, content, record, Verdict { stamp, ..sent.clone() }, &file);
     if let Some(was) = cleared {
         let detail = format!("{} in content {}", was.reason, content.0);
