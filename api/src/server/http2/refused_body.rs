@@ -1,7 +1,7 @@
-//! Discards the unread rest of an HTTP/2 request before its response is sent.
+//! Discards the unread rest of an HTTP/2 request while its response is sent.
 //!
-//! An earlier response is followed by a reset of its stream. RFC 9113, section 8.1, allows that,
-//! but curl 7.88 then drops the response, and the client of Java 17 hangs.
+//! If the body were dropped, a reset of the stream would follow the response at once. RFC 9113,
+//! section 8.1, allows that, but curl 7.88 then drops the response, and Java 17 hangs.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -11,7 +11,6 @@ use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use bytes::Bytes;
 use http::Version;
-use http::header::EXPECT;
 use http_body::{Frame, SizeHint};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -22,12 +21,9 @@ use crate::limits;
 pub(super) struct RefusedBody(oneshot::Receiver<Body>);
 
 impl RefusedBody {
-    /// Watches a request, if it is of HTTP/2 and its client sends a body without being asked.
+    /// Watches a request, if it is of HTTP/2 and has a body.
     pub(super) fn watch(request: &mut Request) -> Option<Self> {
-        if request.version() != Version::HTTP_2
-            || request.body().is_end_stream()
-            || request.headers().contains_key(EXPECT)
-        {
+        if request.version() != Version::HTTP_2 || request.body().is_end_stream() {
             return None;
         }
         let (sender, dropped) = oneshot::channel();
@@ -36,17 +32,20 @@ impl RefusedBody {
         Some(Self(dropped))
     }
 
-    /// Reads the rest, for [`limits::LINGER_WAIT`] at most.
-    pub(super) async fn discard(mut self) {
-        let Ok(mut body) = self.0.try_recv() else { return };
-        let reading = async {
-            while let Some(Ok(_)) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await
-            {
-                tokio::task::coop::consume_budget().await;
-            }
-        };
-        let _ended_or_not = timeout(limits::LINGER_WAIT, reading).await;
+    /// Returns the rest of the body, if the handler has dropped it.
+    pub(super) fn unread(mut self) -> Option<Body> {
+        self.0.try_recv().ok()
     }
+}
+
+/// Reads the rest of a body, for [`limits::LINGER_WAIT`] at most.
+pub(super) async fn discard(mut body: Body) {
+    let reading = async {
+        while let Some(Ok(_)) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {
+            tokio::task::coop::consume_budget().await;
+        }
+    };
+    let _ended_or_not = timeout(limits::LINGER_WAIT, reading).await;
 }
 
 struct LentBody {

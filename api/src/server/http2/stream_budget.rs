@@ -14,7 +14,7 @@ use http::{StatusCode, Version};
 use skep_admission::Limit;
 use skep_admission::budget::{Budget, network_of};
 
-use super::refused_body::RefusedBody;
+use super::refused_body::{self, RefusedBody};
 use super::unsent_pieces;
 use crate::exchange::charged_response::hold_until_sent;
 use crate::exchange::read_pacer::ReadPacer;
@@ -54,17 +54,18 @@ pub(in crate::server) async fn answer_within(
     let pacer = pacer.filter(|_| request.version() == Version::HTTP_2);
     let refused = RefusedBody::watch(&mut request);
     let answer = responder.respond(request, source);
-    let answer = async move {
-        let response = answer.await;
-        if let Some(refused) = refused {
-            Box::pin(refused.discard()).await;
-        }
-        response
-    };
-    let response = match pacer {
+    let response = match &pacer {
         Some(pacer) => unsent_pieces::limit(Box::pin(pacer.run_stream(answer)).await),
         None => answer.await,
     };
+    if let Some((body, pacer)) = refused.and_then(RefusedBody::unread).zip(pacer)
+        && let Some(charge) = budget.try_take(&network_of(peer), REQUEST_BYTES)
+    {
+        tokio::spawn(async move {
+            let _charge = charge;
+            pacer.run_stream(refused_body::discard(body)).await;
+        });
+    }
     hold_until_sent(response, permit)
 }
 

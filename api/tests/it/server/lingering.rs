@@ -122,8 +122,9 @@ async fn a_network_beyond_its_share_has_few_bytes_discarded() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_refusal_over_http2_waits_for_the_end_of_the_body() {
+async fn a_refusal_over_http2_comes_first_and_its_reset_waits() {
     const HEADERS: u8 = 1;
+    const RESET: u8 = 3;
     with_server(64, async |_node, address| {
         let mut stream = connect(address).await;
         let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
@@ -136,14 +137,18 @@ async fn a_refusal_over_http2_waits_for_the_end_of_the_body() {
         // Only the second upload ends.
         stream.write_all(b"\0\0\x01\0\x01\0\0\0\x03a").await.expect("sent");
         let mut answered = Vec::new();
-        while answered.len() < 2 {
+        let reset = loop {
             let mut header = [0; 9];
             stream.read_exact(&mut header).await.expect("a frame");
             let mut payload = vec![0; usize::from(u16::from_be_bytes([header[1], header[2]]))];
             stream.read_exact(&mut payload).await.expect("its payload");
             answered.extend((header[3] == HEADERS).then_some(header[8]));
-        }
-        assert_eq!(answered, [3, 1]);
+            if header[3] == RESET {
+                break header[8];
+            }
+        };
+        answered.sort_unstable();
+        assert_eq!((answered, reset), (vec![1, 3], 1));
         assert!(begun.elapsed() >= LINGER_WAIT);
     })
     .await;
