@@ -30,7 +30,7 @@ pub enum ErrorCode {
     TooLarge,
     /// The credentials are missing or wrong.
     Unauthorized,
-    /// Too many failed sign-ins.
+    /// Too many failed sign-ins, or requests for links.
     TooManyAttempts,
     /// The caller is not allowed to do this.
     Forbidden,
@@ -191,7 +191,7 @@ impl ErrorCode {
             Self::BodyTooSlow => "The client was too slow",
             Self::TooLarge => "Too large",
             Self::Unauthorized => "Not signed in",
-            Self::TooManyAttempts => "Too many failed sign-ins",
+            Self::TooManyAttempts => "Too many attempts",
             Self::Forbidden => "Not allowed",
             Self::NotFound => "Node not found",
             Self::ParentNotFound => "Parent folder not found",

@@ -41,6 +41,17 @@ pub(crate) fn ended() -> Failure {
     Failure::new(ErrorCode::Unauthorized, "this has expired or was already used; start again")
 }
 
+/// Says how to get a new link, if the failure is that of a mailed ticket that has ended.
+pub(crate) fn explain_link(failure: Failure) -> Failure {
+    if failure.code != ErrorCode::Unauthorized {
+        return failure;
+    }
+    let why = "This link was already used, or has expired. Sign in, or choose \"Forgot password?\" \
+               to get a new one. If no mail arrives, ask the person who gave you the account for a \
+               new invitation.";
+    Failure { detail: why.to_owned(), ..failure }
+}
+
 /// The first half of an authorization code and of all refresh tokens that descend from it.
 ///
 /// It contains the user's id and a secret from which the session's id is derived. An old refresh

@@ -33,6 +33,8 @@ use crate::service::paths::user_path::UserPath;
 pub(crate) struct Document {
     pub(crate) caller: Caller,
     pub(crate) place: Place,
+    /// The stamp at which the editor's token was issued.
+    pub(crate) opened_at: u64,
     id: EntryId,
 }
 
@@ -41,7 +43,7 @@ pub(crate) struct Document {
 pub(crate) enum LockChange<'a> {
     /// Takes the lock, or renews it if it has this name.
     Take(&'a str),
-    /// Renews the lock, which must exist.
+    /// Renews the lock, which must exist, or have been broken with the file unchanged since.
     Replace {
         old: &'a str,
         new: &'a str,
@@ -79,7 +81,8 @@ impl Document {
         let facts = Arc::make_mut(&mut context.facts);
         facts.address = context.remote.to_canonical().to_string();
         facts.user_agent = record.user_agent;
-        Self::find(app.caller_for(who, view, &context).await?, id).await
+        let opened_at = record.created_at;
+        Ok(Self { opened_at, ..Self::find(app.caller_for(who, view, &context).await?, id).await? })
     }
 
     pub(super) async fn find(caller: Caller, id: EntryId) -> Result<Self, Failure> {
@@ -87,7 +90,7 @@ impl Document {
         if place.is_in_recycle_bin() {
             return Err(Failure::not_found(&id.to_string()));
         }
-        Ok(Self { caller, place, id })
+        Ok(Self { caller, place, opened_at: 0, id })
     }
 
     /// Opens the current version, if the policies allow the person a download.

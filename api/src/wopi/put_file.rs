@@ -35,6 +35,7 @@ pub(super) async fn answer(
         },
         is_last: !lock.is_empty() && extension(headers, "isexitsave").eq_ignore_ascii_case("true"),
         restoring_version: id_bytes(caller.service().draw_version().0),
+        opened_at: document.opened_at,
     };
     let mut upload = DescribedUpload::of(headers)?;
     upload.request.condition = Some(document.same_file());

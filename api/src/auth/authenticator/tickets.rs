@@ -45,6 +45,8 @@ impl Authenticator {
     /// Limits the requests for password resets from one address, like wrong passwords.
     pub(crate) fn count_reset(&self, remote: IpAddr) -> Result<(), Failure> {
         // No login contains a slash, so this key cannot collide with an account's.
-        self.checks.attempts.begin("/reset", remote, Instant::now())
+        let counted = self.checks.attempts.begin("/reset", remote, Instant::now());
+        let why = "too many requests for links have come from your address; try again later";
+        counted.map_err(|failure| Failure { detail: why.to_owned(), ..failure })
     }
 }

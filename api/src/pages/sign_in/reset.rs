@@ -10,7 +10,7 @@ use skep_ports::secret::Secret;
 use super::SignInForm;
 use super::pages::Door;
 use crate::app::App;
-use crate::auth::ticket::MAILED_KINDS;
+use crate::auth::ticket::{MAILED_KINDS, explain_link};
 use crate::exchange::site::Site;
 use crate::exchange::wire::Context;
 use crate::pages::language::text;
@@ -89,7 +89,5 @@ fn refusal(door: &Door, failure: Failure) -> Response {
     if failure.code != ErrorCode::Unauthorized {
         return door.dead_end(failure);
     }
-    let why = "This link was already used, or has expired. Sign in, or choose \"Forgot password?\" \
-               to get a new one.";
-    door.password("", Some(Failure { detail: why.to_owned(), ..failure }))
+    door.password("", Some(explain_link(failure)))
 }

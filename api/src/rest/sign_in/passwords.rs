@@ -48,9 +48,10 @@ pub(crate) async fn reset(request: RestRequest) -> RestResult {
     let (app, context) = (&request.app, &request.context);
     let sent: ResetRequest = request.json()?;
     let secret = Secret::new(sent.reset_password_token);
-    let (caller, ticket) = app.caller_by_ticket(secret, MAILED_KINDS, context).await?;
+    let (caller, ticket) =
+        app.caller_by_ticket(secret, MAILED_KINDS, context).await.map_err(ticket::explain_link)?;
     if caller.login() != sent.user_login {
-        return Err(ticket::ended().into());
+        return Err(ticket::explain_link(ticket::ended()).into());
     }
     let (passwords, password) = (app.authenticator().passwords(), Secret::new(sent.new_password));
     let proof = caller.own()?;

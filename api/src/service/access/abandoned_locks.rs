@@ -20,7 +20,7 @@ impl Service {
     /// Removes the abandoned locks on an entry, and returns their number.
     ///
     /// # Errors
-    /// [`ErrorCode::Forbidden`] if there is none; [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
+    /// [`ErrorCode::Forbidden`] if it has only others; [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
     pub async fn break_abandoned_locks(
         &self,
         mut proof: Authorized<WriteTree, Place>,
@@ -36,6 +36,9 @@ impl Service {
             answer::What::Locks(page) => page.locks,
             other => return Err(absent_or_fault(proof.subject(), Some(other))),
         };
+        if locks.is_empty() {
+            return Ok(0);
+        }
         let found = self.target_at(proof.subject(), context).await?;
         let target = found.target(proof.subject().datasource());
         locks.retain(|held| {

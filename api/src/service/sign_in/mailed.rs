@@ -54,7 +54,9 @@ impl Service {
             if can_reset(user) {
                 reset_mail(self, &settings, user, context)
             } else {
-                invitation_mail(self, &settings, user, None, context)
+                let mut queue = invitation_mail(self, &settings, user, None, context)?;
+                queue.ticket.as_mut()?.token.as_mut()?.ticket.as_mut()?.is_repeated = true;
+                Some(queue)
             }
         };
         let mut queues: Vec<_> = users.iter().filter_map(mail).collect();

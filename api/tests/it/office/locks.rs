@@ -134,6 +134,7 @@ async fn all_who_may_change_a_file_can_break_the_lock_that_its_list_shows() {
     office.set(&bob.id, "read", FILE).await;
     assert_eq!(node.status_as(bob, "DELETE", &url, Value::Null).await, 403);
     assert_eq!(node.call_as(ana, "DELETE", &url, Value::Null).await["Broken"], "1");
+    assert_eq!(node.call_as(ana, "DELETE", &url, Value::Null).await["Broken"], "0");
     assert!(!is_marked().await);
     office.expect(ana, &format!("PUT {FILE} other 204")).await;
     office.node.stop().await;

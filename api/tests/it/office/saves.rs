@@ -138,7 +138,7 @@ async fn an_editor_whose_lock_was_broken_saves_on_and_can_overwrite_when_asked()
     node.call_as(ana, "DELETE", &format!("/a/skep/locks/{FILE}"), Value::Null).await;
     let saved = office.save(&session, &first, "unlocked").await;
     assert_eq!(saved.status, 200, "{}", saved.text());
-    office.expect_wopi(&session, "PUT a 409 -").await;
+    office.expect_wopi(&session, "PUT b 409 -").await;
 
     office.expect(ana, &format!("PUT {FILE} other 204")).await;
     for _attempt in 0..2 {
@@ -151,16 +151,17 @@ async fn an_editor_whose_lock_was_broken_saves_on_and_can_overwrite_when_asked()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_last_save_exceeds_a_quota_once_under_its_lock() {
+async fn the_last_save_exceeds_a_quota_once_for_its_token() {
     let own = "personal-files/own/a.txt";
     let (office, _editor) = Office::editing(&[own]).await;
     let Office { node, admin, ana, .. } = &office;
     let quota = json!({"Attributes": {"skep:quota_bytes": "10"}});
     node.call_as(admin, "PUT", "/a/user/ana", quota).await;
-    let session = office.edit(ana, own).await;
+    let mut spent = Vec::new();
     let last = [(LOCK, "a"), ("x-cool-wopi-isexitsave", "true")];
     // The sizes take the three paths of an upload. In the second round, the lock has been lost.
     for (size, is_locked) in [(100, true), (60_000, false), (300_000, true)] {
+        let session = office.edit(ana, own).await;
         if is_locked {
             office.expect_wopi(&session, "LOCK a 200").await;
         }
@@ -170,11 +171,62 @@ async fn the_last_save_exceeds_a_quota_once_under_its_lock() {
         for _attempt in 0..2 {
             office.save_last(&session, &base, &work).await;
         }
-        office.expect_wopi(&session, "LOCK a 200").await;
-        assert_eq!(office.wopi(&session, "PUT", &last, &format!("{work}y")).await.status, 413);
-        office.expect_wopi(&session, "UNLOCK a 200").await;
+        spent.push(session);
+        for session in &spent {
+            office.expect_wopi(session, "LOCK a 200\nUNLOCK a 200\nLOCK a 200").await;
+            assert_eq!(office.wopi(session, "PUT", &last, &format!("{work}y")).await.status, 413);
+            office.expect_wopi(session, "UNLOCK a 200").await;
+        }
         assert_eq!(office.dav(ana, "GET", own, "").await.text(), work);
     }
     office.expect(ana, "PUT personal-files/b.txt more 507").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_editor_without_timestamps_goes_on_until_somebody_else_writes() {
+    let (office, _editor) = Office::editing(&[FILE]).await;
+    let Office { node, admin, ana, bob } = &office;
+    let url = format!("/a/skep/locks/{FILE}");
+    let session = office.edit(bob, FILE).await;
+    office.expect_wopi(&session, "LOCK a 200").await;
+    node.call_as(ana, "DELETE", &url, Value::Null).await;
+    let script = "PUT b 409 -\nREFRESH_LOCK b 409 -\nPUT a 200\nREFRESH_LOCK a 200\nGET_LOCK 200 a";
+    office.expect_wopi(&session, script).await;
+    node.call_as(admin, "DELETE", &url, Value::Null).await;
+    office.save_last(&session, &json!({}), "last").await;
+    assert_eq!(office.history().await, ["last", "PUT a 200", "first"]);
+
+    office.expect(ana, &format!("PUT {FILE} other 204")).await;
+    office.expect_wopi(&session, "REFRESH_LOCK a 409 -\nPUT a 409 -").await;
+    office.save_last(&session, &json!({}), "late").await;
+    assert_eq!(office.history().await[..2], ["other", "late"]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_last_save_under_another_editors_lock_is_kept_and_that_editor_saves_on() {
+    let (office, _editor) = Office::editing(&[FILE]).await;
+    let Office { node, admin, bob, .. } = &office;
+    let session = office.edit(bob, FILE).await;
+    let first = office.info(&session).await;
+    office.expect_wopi(&session, "LOCK a 200").await;
+    node.call_as(admin, "DELETE", &format!("/a/skep/locks/{FILE}"), Value::Null).await;
+    let rival = office.edit(admin, FILE).await;
+    office.expect_wopi(&rival, "LOCK b 200").await;
+    office.expect_wopi(&session, "REFRESH_LOCK a 409 b\nPUT a 409 b").await;
+    for _attempt in 0..2 {
+        office.save_last(&session, &first, "late").await;
+        assert_eq!(office.history().await, ["first", "late", "first"]);
+    }
+    for who in [admin, bob] {
+        let inbox = json!({"KeepUnread": true});
+        let told = node.call_as(who, "POST", "/a/activity/stream", inbox).await.to_string();
+        assert!(told.contains("bob saved a conflicting version of plan.txt"), "{told}");
+    }
+    let time = text_of(&first["LastModifiedTime"]);
+    let headers = [(LOCK, "b"), ("x-cool-wopi-timestamp", time.as_str())];
+    assert_eq!(office.wopi(&rival, "PUT", &headers, "next").await.status, 200);
+    assert_eq!(office.history().await, ["next", "first", "late", "first"]);
     office.node.stop().await;
 }

@@ -64,7 +64,9 @@ async fn strangers_neither_flood_an_invited_mailbox_nor_use_up_its_invitations()
         assert_eq!(forgot(&node, "ben").await.text(), forgot(&node, "eve").await.text());
     }
     assert_eq!(smtp.receive(&node).await.len(), 3);
-    assert_eq!(invite(&node, &admin, "ben").await, 422);
+    for status in [200, 200, 422] {
+        assert_eq!(invite(&node, &admin, "ben").await, status);
+    }
     node.skip_seconds(3_601).await;
     let admin = Person { token: node.token().await, ..admin };
     assert_eq!(invite(&node, &admin, "ben").await, 200);
@@ -83,7 +85,7 @@ async fn a_revoked_invitation_is_not_repeated() {
     submit(&node, &link_in(&smtp.receive(&node).await[0]), &[NEW]).await;
     set_address(&node, &admin, "ben", "ben@example.org").await;
     invite(&node, &admin, "ben").await;
-    smtp.receive(&node).await;
+    let link = link_in(&smtp.receive(&node).await[0]);
 
     node.call_as(&admin, "DELETE", "/a/user/ana?heir=heir", Value::Null).await;
     for locks in [r#"["logout"]"#, "[]"] {
@@ -92,6 +94,13 @@ async fn a_revoked_invitation_is_not_repeated() {
     for login in ["guest", "ben"] {
         forgot(&node, login).await;
         assert_eq!(queued(&node), 0, "{login}");
+    }
+    let sent = json!({
+        "UserLogin": "ben", "ResetPasswordToken": link.rsplit('/').next(), "NewPassword": NEW.1,
+    });
+    let by_rest = node.rest("none", "POST", "/a/auth/reset-password", &sent).await.text();
+    for answer in [visit(&node, &link).await.text(), by_rest] {
+        assert!(answer.contains("for a new invitation"), "{answer}");
     }
     node.stop().await;
 }

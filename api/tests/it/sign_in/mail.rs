@@ -62,6 +62,8 @@ async fn resets_reveal_no_login_flood_no_mailbox_and_expire() {
         assert_eq!((known.status, known.text()), (unknown.status, unknown.text()));
     }
     assert_eq!(forgot(&node, "bob").await.status, 429);
+    let why = node.rest("none", "PUT", "/a/auth/reset-password-token/bob", &json!({})).await.text();
+    assert!(why.contains("requests for links") && !why.contains("sign-ins"), "{why}");
     let mails = smtp.receive(&node).await;
     assert_eq!(column(&json!(mails), "/to"), ["ana@example.org"; 3]);
     node.skip_seconds(1_201).await;

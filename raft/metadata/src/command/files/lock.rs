@@ -4,12 +4,13 @@
 //! - An exclusive lock never covers the same entry as another live lock, except that one user can
 //!   hold both a content lock and a WebDAV lock.
 //! - Each new lock gets a fence (fencing token) greater than all earlier ones.
-//! - A lock that has expired or been released never becomes live again.
+//! - A lock that has expired or been released never becomes live again. An editor can renew a
+//!   broken lock while the file is unchanged, but gets a new one.
 
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::EntryId;
 
-use super::put_file;
+use super::{editor_save, put_file};
 use crate::keys::{Counter, LockByAccountKey, LockExpiryKey, LockKey};
 use crate::level::Level;
 use crate::state::access::reach;
@@ -51,7 +52,7 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
     check_rights(transaction, &located, command)?;
     let key = LockKey { entry: located.entry, token };
     let here = live_on(transaction, &located)?;
-    if let Some((key, lock)) = editors_lock(&here, command)? {
+    if let Some((key, lock)) = editors_lock(transaction, &located, &here, command)? {
         let renamed = LockRecord { editor_name: command.editor_name.clone(), ..lock };
         let lock = reset_expiry(transaction, (key, renamed), command.lifetime_seconds);
         return done(transaction, &located, lock, created);
@@ -92,7 +93,6 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
         account: transaction.account_bytes(),
         editor_name: command.editor_name.clone(),
         is_announced: command.kind() == LockKind::Editor && transaction.level() >= Level::FIVE,
-        has_exceeded_quota: false,
     };
     versioned_guard::check_lock(transaction, &located, &lock)?;
     lock::put(transaction, &key, &lock)?;
@@ -197,14 +197,21 @@ fn live_on(
 }
 
 /// Finds the editor's lock that the command renews or renames. Anybody may have taken it.
-fn editors_lock(here: &[StoredLock], command: &SetLock) -> Result<Option<StoredLock>, Stop> {
+fn editors_lock(
+    transaction: &Transaction<'_>,
+    file: &Located,
+    here: &[StoredLock],
+    command: &SetLock,
+) -> Result<Option<StoredLock>, Stop> {
     if command.kind() != LockKind::Editor {
         return Ok(None);
     }
     let must_exist = !command.replaced_name.is_empty();
     let name = if must_exist { &command.replaced_name } else { &command.editor_name };
     match here.iter().find(|(_, lock)| lock::is_of_editor(lock, name)) {
-        None if must_exist => Err(no_editors_lock()),
+        None if must_exist && !editor_save::may_go_on(transaction, file, name)? => {
+            Err(no_editors_lock())
+        }
         found => Ok(found.cloned()),
     }
 }
@@ -336,6 +343,10 @@ pub(crate) fn remove(
             ));
         }
         held.retain(|(_, lock)| is_owner(lock, transaction.actor()));
+    }
+    let of_editor = held.iter().find(|(_, lock)| lock.kind() == LockKind::Editor);
+    if let Some((_, lock)) = of_editor.filter(|_| command.anybodys) {
+        editor_save::let_go_on(transaction, &located, &lock.editor_name)?;
     }
     release(transaction, &located, &held)
 }

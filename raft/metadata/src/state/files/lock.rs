@@ -6,7 +6,8 @@
 //!   lock's token, unless it is a content lock. A lock covers its entry, and a deep lock also
 //!   covers all descendants. A folder's locks cover the names of its members too. A recycle bin
 //!   accepts deleted entries even if it is locked.
-//! - An editor's lock has no owner in that sense. Only an editor's save that names it passes.
+//! - An editor's lock has no owner in that sense. Only an editor's save that names it passes, or
+//!   a last save that leaves the content as it is.
 //! - A fence (fencing token) is never reused. A command that relies on a fence is rejected once the
 //!   fence's lock is no longer live, even if no other lock has been acquired.
 //! - Moving or deleting a locked entry or one of its ancestors removes the lock, so the ancestor
@@ -19,6 +20,7 @@ use std::collections::BTreeSet;
 use skep_placement::ids::{EntryId, Stamp};
 
 use crate::keys::{ByIdKey, LockBelowKey, LockByAccountKey, LockExpiryKey, LockKey};
+use crate::level::Level;
 use crate::state::access::reach::{self, Sight};
 use crate::state::files::path::Located;
 use crate::state::past::feed::{self, TreeChange};
@@ -28,7 +30,9 @@ use crate::state::transaction::{Transaction, take};
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::command::What;
-use crate::wire::meta::v1::{Actor, ChangeKind, Command, LockKind, LockRecord, RejectionCode};
+use crate::wire::meta::v1::{
+    Actor, ChangeKind, Command, EditorSave, LockKind, LockRecord, RejectionCode,
+};
 
 /// A lock's key and record.
 pub(crate) type StoredLock = (LockKey, LockRecord);
@@ -44,19 +48,24 @@ pub(crate) fn check_change(
     pass(transaction, &covering)
 }
 
-/// Like [`check_change`], for an editor that names its lock. Returns true if it holds that lock.
+/// Like [`check_change`], for an editor that names its lock. Returns the editor's lock on the file.
+/// That is another editor's only for a last save, which must then leave the content as it is.
 pub(crate) fn check_editor_change(
     transaction: &mut Transaction<'_>,
     located: &Located,
-    name: &str,
-) -> Result<bool, Stop> {
+    save: &EditorSave,
+) -> Result<Option<LockRecord>, Stop> {
     reach::check(transaction, located, bits::READ | bits::CHANGE)?;
-    let (own, others): (Vec<StoredLock>, Vec<StoredLock>) =
-        in_scope(transaction.state(), located, transaction.stamp())?
-            .into_iter()
-            .partition(|(_, lock)| is_of_editor(lock, name));
+    let passes_editors = save.is_last && transaction.level() >= Level::FIVE;
+    let (mut passed, others): (Vec<StoredLock>, Vec<StoredLock>) =
+        in_scope(transaction.state(), located, transaction.stamp())?.into_iter().partition(
+            |(_, lock)| {
+                is_of_editor(lock, &save.lock)
+                    || (passes_editors && lock.kind() == LockKind::Editor)
+            },
+        );
     pass(transaction, &others)?;
-    Ok(!own.is_empty())
+    Ok(passed.pop().map(|(_, lock)| lock))
 }
 
 pub(crate) fn is_of_editor(lock: &LockRecord, name: &str) -> bool {

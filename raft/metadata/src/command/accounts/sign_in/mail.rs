@@ -15,7 +15,7 @@ use crate::state::{limits, read};
 use crate::store::Direction;
 use crate::wire::meta::v1::{
     Done, IssuedToken, MailCount, MailRecord, MailSettings, QueueMails, QueuedMail, RejectionCode,
-    SentInvitation, TokenKind, UserRecord,
+    SentInvitation, TokenKind, TokenRecord, UserRecord,
 };
 
 /// Replaces the SMTP settings. Mails that are waiting for a retry become due at once, because they
@@ -113,7 +113,9 @@ fn add_ticket(transaction: &mut Transaction<'_>, issued: &IssuedToken) -> Result
     let is_kept = ticket.kind() == TokenKind::Invitation && transaction.level() >= Level::FIVE;
     if is_kept {
         let since = transaction.stamp().saturating_sub(limits::INVITATION_RECENT_MICROS);
-        alike.retain(|other| other.created_at > since);
+        // Strangers can have an invitation repeated, which must not use up the inviter's.
+        let is_repeated = |it: &TokenRecord| it.ticket.as_ref().is_some_and(|it| it.is_repeated);
+        alike.retain(|it| it.created_at > since && (is_repeated(ticket) || !is_repeated(it)));
         detail = "this user has just been sent several invitations; try again in an hour";
     }
     if alike.len() >= limits::MAILED_TICKETS_MAX {
