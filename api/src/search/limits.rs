@@ -156,7 +156,10 @@ pub(super) const INNER_TERMS_MAX: usize = 200_000;
 /// The number of words up to which a query also looks at the names of the folders above an entry.
 pub(super) const FOLDER_WORDS_MAX: usize = 8;
 
-/// The number of folders that one of those words can stand for.
+/// The number of names with a longer value that a search for a whole value looks past.
+pub(crate) const LONGER_VALUES_MAX: usize = 200;
+
+/// The number of folders that one word of a query can stand for.
 pub(super) const NAMED_FOLDERS_MAX: usize = 200;
 
 /// The length of the longest runs of characters under which names and tags are indexed.

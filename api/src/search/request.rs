@@ -8,7 +8,7 @@ use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::EntryId;
 
 use super::pattern::{SearchPattern, with_values_quoted};
-use super::words::{folded_tags, joined, searchable};
+use super::words::{folded_tags, joined, searchable, words};
 use super::{SubtreeKey, limits};
 
 /// The conditions that every result meets.
@@ -27,6 +27,9 @@ pub(crate) struct SearchTerms {
     /// asker must then check each hit with [`super::SearchHit::rank_for`].
     #[serde(default)]
     pub(crate) with_folders: bool,
+    /// True if the asker drops entries whose name or tags have a phrase only inside longer words.
+    #[serde(default)]
+    pub(crate) with_whole_words: bool,
     /// The user who wrote the current version. This selects only files.
     pub(crate) author: Option<[u8; 16]>,
     /// The allowed extensions in lower case, or none to allow all.
@@ -57,7 +60,7 @@ impl SearchTerms {
 
     /// Returns a stricter search, in which each value with punctuation must occur as it was typed.
     pub(crate) fn with_whole_values(&self) -> Option<Self> {
-        let mut strict = self.clone();
+        let mut strict = Self { with_whole_words: true, ..self.clone() };
         let mut differs = false;
         for query in [&mut strict.in_name, &mut strict.in_text, &mut strict.anywhere] {
             if let Some(quoted) = with_values_quoted(query) {
@@ -68,6 +71,23 @@ impl SearchTerms {
         differs.then_some(strict)
     }
 
+    /// Returns true if whole words are wanted, and an entry's name or tags have only a longer
+    /// value, such as `RE-0049` for `RE-004`.
+    pub(crate) fn is_only_part_of(&self, entry: &Entry) -> bool {
+        if !self.with_whole_words {
+            return false;
+        }
+        let own = format!("{} {}", entry.name, tags_of(entry));
+        let own_words: Vec<_> = words(&own).map(|word| word.folded).collect();
+        let patterns = [&self.in_name, &self.anywhere].map(|query| SearchPattern::parse(query));
+        patterns.iter().flatten().flatten().any(|pattern| {
+            let wanted: Vec<_> = words(pattern.text()).map(|word| word.folded).collect();
+            wanted.len() > 1
+                && joined(&own).contains(joined(pattern.text()).trim())
+                && !own_words.windows(wanted.len()).any(|run| run == wanted.as_slice())
+        })
+    }
+
     /// Returns, for each pattern of `anywhere`, the parts of which a folder's name must have one.
     /// The list is empty if folders do not count.
     pub(crate) fn parts_of_folders(&self) -> Vec<Vec<String>> {
@@ -76,6 +96,11 @@ impl SearchTerms {
             return Vec::new();
         }
         patterns.iter().map(|all| all.iter().map(SearchPattern::part_of_label).collect()).collect()
+    }
+
+    /// Returns true if the filter on tags has only commas and quotation marks, as no tag does.
+    pub(crate) fn has_only_empty_tags(&self) -> bool {
+        !self.in_tags.trim().is_empty() && folded_tags(&self.in_tags).next().is_none()
     }
 
     /// Returns the folded tags that a result must have.

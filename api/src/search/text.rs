@@ -84,8 +84,9 @@ impl TextSource {
         let conversion = match extension_of(&entry.name).as_str() {
             "pdf" => Some(Conversion::PdfText),
             "html" | "htm" | "xhtml" | "shtml" => Some(Conversion::HtmlText),
-            "eml" | "mht" | "mhtml" => Some(Conversion::MailText),
+            "eml" | "emlx" | "mht" | "mhtml" => Some(Conversion::MailText),
             "mbox" => Some(Conversion::MailboxText),
+            "" if entry.name.eq_ignore_ascii_case("mbox") => Some(Conversion::MailboxText),
             other if is_among(other, OFFICE_EXTENSIONS) => Some(Conversion::OfficeText),
             other if may_be_text(other) => None,
             _ => return None,

@@ -158,7 +158,7 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     let asked = asked.collect::<Result<BTreeSet<_>, _>>().map_err(Failure::from)?;
     // An unknown author gives an empty result instead of an error, so it looks like an existing
     // user who has written nothing.
-    if !query.author.is_empty() && terms.author.is_none() {
+    if (!query.author.is_empty() && terms.author.is_none()) || terms.has_only_empty_tags() {
         folders.clear();
     }
     // Punctuation is indexed only in whole tags. On its own it matches nothing else.
@@ -269,6 +269,7 @@ impl NodeSearchQuery {
             with_tags: caller.visible_notes().may_read(TAGS)?,
             with_typos: false,
             with_folders: true,
+            with_whole_words: false,
             extensions: extensions.filter(|one| !one.is_empty()).collect(),
             kind: kind.map(i32::from),
             sizes: scaled(self.min_size..=self.max_size, 1)?,

@@ -18,7 +18,7 @@ use super::candidates::CandidateSet;
 use super::document_set::DocumentSet;
 use super::folders::NamedFolders;
 use super::matching::PatternMatches;
-use super::tokens::TAG_MARK;
+use super::tokens::{TAG_MARK, name_marks};
 use super::{ACCOUNT, MTIME, SIZE, STORED_AT, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, term_of};
 use crate::search::limits;
 use crate::search::request::{SearchScope, SearchTerms};
@@ -123,7 +123,8 @@ impl SegmentSearch<'_> {
         Ok(())
     }
 
-    /// Offers the folders that have one of these parts in their names, the newest first.
+    /// Offers the folders that have one of these parts in their names. Those with an equal name go
+    /// first, and then the newest.
     pub(super) fn offer_folders(
         &self,
         parts: &[String],
@@ -149,10 +150,18 @@ impl SegmentSearch<'_> {
                 all.unite(&names.documents);
             }
         }
+        let marks = parts.iter().flat_map(|part| name_marks(part));
+        let marks = marks.map(|mark| Term::from_field_text(self.fields.marks, &mark));
+        let equal = SegmentFilter { search: self, among: None }.with_any(marks)?;
         let mtimes = self.fields.columns.get(self.segment, MTIME)?;
         all.for_each(|document| {
             if !self.segment.is_deleted(document) {
-                best.offer((0, mtimes.get_val(document), DocAddress::new(self.number, document)));
+                let class = u8::from(equal.contains(document));
+                best.offer((
+                    class,
+                    mtimes.get_val(document),
+                    DocAddress::new(self.number, document),
+                ));
             }
         });
         Ok(())

@@ -182,7 +182,7 @@ async fn visible_matches(
     count: usize,
     memory: &mut CollectedSize,
 ) -> Result<Vec<(Entry, Place)>, Failure> {
-    let (mut examined, mut found) = (BTreeSet::new(), Vec::new());
+    let (mut examined, mut found, mut longer) = (BTreeSet::new(), Vec::new(), 0);
     // The first, small round is enough unless security policies hide many of the candidates.
     'rounds: for wanted in [2 * count, count + draw_hidden_max(caller.app().random())] {
         let scopes = folders.iter().map(SearchedFolder::scope).collect();
@@ -190,12 +190,13 @@ async fn visible_matches(
         let are_all = hits.len() < wanted;
         hits.retain(|hit| examined.insert(hit.key));
         for some in hits.chunks(limits::LOCATED_AT_ONCE) {
-            let seen = verify(caller, folders, some, terms).await?;
+            let mut seen = verify(caller, folders, some, terms).await?;
+            longer += seen.extract_if(.., |(_, (entry, _))| terms.is_only_part_of(entry)).count();
             for (_, (entry, place)) in &seen {
                 memory.add_entry(entry, place.path().names())?;
             }
             found.extend(seen.into_iter().filter(|(_, (entry, _))| terms.admit(entry)));
-            if found.len() >= count {
+            if found.len() >= count || longer >= limits::LONGER_VALUES_MAX {
                 break 'rounds;
             }
         }

@@ -77,8 +77,35 @@ fn a_mail_yields_its_people_texts_and_the_names_of_its_attachments() {
                  Ankündigung.pdf Honig\u{ad}glas Forwarded inner words";
     assert_eq!(text(Conversion::MailText, MAIL), shown);
     assert_eq!(text(Conversion::MailText, MAIL.replace('\n', "\r\n")), shown);
+    let counted = format!("{}  \n{MAIL}<plist>unshown</plist>", MAIL.len());
+    for mail in [format!("\r\n{MAIL}"), MAIL.replace('\n', "\r"), counted] {
+        assert_eq!(text(Conversion::MailText, mail), shown);
+    }
+    let labelled = "Content-Type: text/plain; charset=utf-16\n\nsüß";
+    for (mail, shown) in [(MAIL, shown), (labelled, "süß")] {
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let wide: Vec<u8> = format!("\u{feff}{mail}").encode_utf16().flat_map(order).collect();
+            assert_eq!(text(Conversion::MailText, wide), shown);
+        }
+    }
     let mailbox = format!("From a\n{MAIL}\nFrom b\nSubject: Second\n\n>From here\n");
     assert_eq!(text(Conversion::MailboxText, mailbox), format!("{shown} Second From here"));
+}
+
+#[test]
+fn an_attachment_of_no_particular_type_is_read_by_its_name() {
+    let inner = "Subject: =?utf-8?B?R3LDvMOfZQ==?=\n\nhoney";
+    for (name, body, shown) in [
+        ("a.TXT", "honey", "a.TXT honey"),
+        ("a.eml", inner, "a.eml Grüße honey"),
+        ("a.bin", "honey", "a.bin"),
+    ] {
+        let mail = format!(
+            "Content-Type: multipart/mixed; boundary=b\n\n--b\n\
+             Content-Type: application/octet-stream; name={name}\n\n{body}\n--b--\n"
+        );
+        assert_eq!(text(Conversion::MailText, mail), shown);
+    }
 }
 
 #[test]
@@ -128,6 +155,9 @@ async fn mails_and_pages_are_found_by_their_text_and_damaged_ones_by_their_names
     let admin = node.token().await;
     node.write("common-files/a.EML", MAIL).await;
     node.write("common-files/a.html", PAGE).await;
+    let encoded = "Subject: =?utf-8?Q?Bienen?= =?utf-8?Q?stock?=\n\nhello\n";
+    node.write("common-files/mbox", &format!("From a\n{encoded}")).await;
+    node.write("common-files/b.emlx", &format!("{}\n{encoded}", encoded.len())).await;
     for name in ["broken.eml", "broken.html"] {
         node.dav("PUT", &format!("/dav/common-files/{name}"), &[], vec![0_u8; 100]).await;
     }
@@ -135,6 +165,7 @@ async fn mails_and_pages_are_found_by_their_text_and_damaged_ones_by_their_names
     while_indexing(&node, folder.path(), async {
         assert_eq!(words("Überweisung Honigglas").await, ["common-files/a.EML"]);
         assert_eq!(words("Geschäftsführer").await, ["common-files/a.html"]);
+        assert_eq!(words("Bienenstock").await.len(), 2);
         assert!(words("unshown").await.is_empty());
         assert_eq!(words("broken").await.len(), 2);
     })

@@ -42,13 +42,17 @@ async fn typed_values_and_equal_names_come_first() {
         ("invoice.txt", "Paid in 2026, as the bank has told us long ago: RE-2026-0042"),
         ("newer.txt", "RE-2025-0042 of 03.01.2026"),
         (other, ""),
+        ("exact.txt", "Invoice AB-77-004"),
+        ("AB-77-0049.txt", ""),
+        ("Copy AB-77-004.txt", ""),
         ("contracts.md", ""),
         ("Contracts 7.txt", ""),
         ("Old contracts.md", ""),
     ];
     store(&node, &files).await;
     while_indexing(&node, folder.path(), async {
-        let cases: [(&str, &[&str]); 5] = [
+        let cases: [(&str, &[&str]); 6] = [
+            ("AB-77-004", &["Copy AB-77-004.txt", "exact.txt", "AB-77-0049.txt"]),
             ("RE-2026-0042", &["invoice.txt", other, "newer.txt"]),
             ("RE 2026 0042", &[other, "newer.txt", "invoice.txt"]),
             ("03.01.2026", &["newer.txt"]),
@@ -107,7 +111,8 @@ async fn the_filter_takes_whole_tags() {
         node.call_as(&admin, "POST", &path, json!({"Metadatas": [note]})).await;
     }
     while_indexing(&node, folder.path(), async {
-        let cases: [(&str, &[&str]); 8] = [
+        let cases: [(&str, &[&str]); 9] = [
+            (",", &[]),
             ("paid", &["c", "a"]),
             ("\"PAID\"", &["c", "a"]),
             ("not paid", &["b"]),
@@ -143,9 +148,10 @@ async fn words_may_be_in_the_names_of_the_folders_above() {
     node.call_as(&admin, "POST", "/a/tree/create", json!({"Nodes": years.collect::<Vec<_>>()}))
         .await;
     while_indexing(&node, folder.path(), async {
-        let cases: [(&str, &[&str]); 3] = [
+        let cases: [(&str, &[&str]); 4] = [
+            ("2024 offer", &[offer]),
             ("Meier offer", &[offer, "a.txt", letter]),
-            ("offer 2024 mei", &[offer]),
+            ("offer 202 mei", &[offer]),
             ("Meier 2024", &["Meier/2024"]),
         ];
         expect(&node, "FreeString", &cases).await;

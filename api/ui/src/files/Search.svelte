@@ -42,6 +42,7 @@
   const fields = $derived(
     [...route.query].filter(([name, value]) => !at && value && name.startsWith('usermeta-')),
   );
+  const [firstDay, lastDay] = $derived((route.query.get('days') ?? '').split(ANY_DATES));
   const isAsked = $derived(text.trim() || tag || author || filters.length || fields.length);
   const found = liveSearch(
     () =>
@@ -194,9 +195,11 @@
         <Empty
           icon="search"
           title={isAsked ? t`Nothing found` : t`What are you looking for?`}
-          text={at
-            ? t`In the past, search looks only at names.`
-            : t`Search looks at names, tags and the text of documents. Put a phrase in quotation marks.`}
+          text={lastDay && firstDay > lastDay
+            ? t`The first day is after the last day. Change one of them.`
+            : at
+              ? t`In the past, search looks only at names.`
+              : t`Search looks at names, tags and the text of documents. Put a phrase in quotation marks.`}
         />
       {:else if found.loading}<Skeleton />{/if}
     {/snippet}
