@@ -12,7 +12,8 @@ fn visible_commands_have_man_pages() {
     assert!(skep(&["man", pages.to_str().unwrap()]).status.success());
     let page = fs::read_to_string(pages.join("skep-node-drain.1")).unwrap();
     assert!(page.contains(r"\-\-config") && page.contains("SKEP_CONFIG"), "{page}");
-    assert!(page.contains(r"\-\-config <FILE>"), "the synopsis has the values: {page}");
+    let page = fs::read_to_string(pages.join("skep-restore.1")).unwrap();
+    assert!(page.contains(r"\-\-at <TIME>"), "the synopsis has the values: {page}");
     assert!(!pages.join("skep-convert.1").exists());
 
     let refused = skep(&["man", pages.join("skep.1").to_str().unwrap()]);
