@@ -35,7 +35,7 @@ export async function preloadScreens(hasConsole: boolean) {
     () => import('./sharing/AddToCellDialog.svelte'),
     () => import('./files/panel/IndexEnd.svelte'),
     () => import('./files/unlocking'),
-    () => import('./files/bin-restore'),
+    async () => void (await import('./files/bin-restore')).reportUnseenJobs(),
     () => import('./files/time/RestoreDialog.svelte'),
     () => import('./undo/Undo.svelte'),
     () => import('./files/preview/readers'),

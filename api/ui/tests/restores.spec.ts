@@ -121,3 +121,25 @@ test('the undo of a large deletion outlasts the page @long', async ({ page, admi
   };
   await expect.poll(count, { timeout: 80_000 }).toBe(600);
 });
+
+test('an undo that fails after the page was left is reported @long', async ({ page, admin }) => {
+  const files = Object.fromEntries(Array.from({ length: 25 }, (_, index) => [`f${index}`, '']));
+  const folder = await folderWith(admin, files);
+  await signIn(page, admin, `/f/${folder}`);
+  await names(page).first().click({ button: 'right' });
+  await page.keyboard.press('Escape');
+  await press(page, 'Select all');
+  await press(page, 'Delete');
+  await expect(page.getByText('25 items moved to the recycle bin')).toBeVisible();
+  await admin.put(`${folder}/f7`, 'newer');
+  // The page must not learn of the job's end before it is left.
+  await page.route('**/a/jobs/user', () => {});
+  const polled = page.waitForRequest('**/a/jobs/user');
+  await button(page, 'Undo').click();
+  await polled;
+  await page.goto('about:blank');
+  await page.unrouteAll();
+  await page.goto('/recent');
+  const dialog = page.getByRole('dialog', { name: 'still in the recycle bin' });
+  await expect(dialog).toContainText('1 of 25 items were not restored');
+});

@@ -3,7 +3,9 @@
 // Invariant: many items go to the server as jobs, which it finishes even if the page is left.
 
 import { hasCode, post } from '../core/api';
-import { toast } from '../core/overlays.svelte';
+import { report, toast } from '../core/overlays.svelte';
+import { session } from '../core/session.svelte';
+import { recall, remember } from '../core/storage';
 import { t } from '../language/language';
 import { Consent } from '../sharing/publishing';
 import { changed } from './changes';
@@ -17,13 +19,31 @@ import {
   type Item,
 } from './item';
 import { ifMissing, list } from './listing';
-import { change, PATHS_PER_REQUEST, runJob } from './operations';
+import { change, endOfJob, PATHS_PER_REQUEST, runJob } from './operations';
 import { whileSaving } from './pending';
 import { foldersOf, itemsOf, mayShare, previewRestores, type Restore } from './restore-preview';
 import { moveEach } from './transfer';
 
 /** More items are restored by jobs. */
 const AT_ONCE_MAX = 20;
+
+/** The jobs whose end this person has not seen in this browser. */
+const unseen = () => recall<string[]>(`restoring.${session.user.id}`, []);
+const setUnseen = (ids: string[]) => remember(`restoring.${session.user.id}`, ids);
+
+/** Says if a job has left items in their bin after its page was closed. */
+export async function reportUnseenJobs() {
+  for (const id of unseen()) {
+    const failure = await endOfJob(id).then(
+      () => undefined,
+      (error: Error) => error,
+    );
+    setUnseen(unseen().filter((other) => other !== id));
+    // Only the server's own refusal has a cause. A job that is no longer listed has none.
+    if (failure?.cause)
+      await report(t`Some items are still in the recycle bin`, () => Promise.reject(failure));
+  }
+}
 
 /** Takes back a deletion. The items still have the paths from which they were deleted. */
 export async function undoRecycling(items: Item[]) {
@@ -85,13 +105,25 @@ async function carryOut(restores: Restore[], IntoShares: boolean) {
 /** Starts all jobs at once. Returns false if an item may have stayed in its bin. */
 async function restoreByJobs(items: Item[], intoShares: boolean) {
   const jobs: Promise<string>[] = [];
+  const queued: string[] = [];
+  const onqueued = (id: string) => {
+    queued.push(id);
+    setUnseen([...unseen(), id]);
+  };
   for (let from = 0; from < items.length; from += PATHS_PER_REQUEST) {
     const some = items.slice(from, from + PATHS_PER_REQUEST);
     const nodes = some.map(({ path }) => path);
-    jobs.push(runJob('restore-recycled', { nodes, nodeIds: some.map(({ id }) => id), intoShares }));
+    jobs.push(
+      runJob(
+        'restore-recycled',
+        { nodes, nodeIds: some.map(({ id }) => id), intoShares },
+        onqueued,
+      ),
+    );
   }
   const ended = Promise.allSettled(jobs);
   await whileSaving(items, { text: t`Restoring…` }, async () => void (await ended));
+  setUnseen(unseen().filter((id) => !queued.includes(id)));
   new Set(items.map(({ path }) => parentOf(path))).forEach(changed);
   return (await ended).every(({ status }) => status === 'fulfilled');
 }

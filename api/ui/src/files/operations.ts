@@ -48,10 +48,11 @@ export function batchIfSame(items: Item[], stepOf: (item: Item, index: number) =
   );
 }
 
-export async function runJob(name: string, parameters: object) {
+export async function runJob(name: string, parameters: object, onqueued?: (id: string) => void) {
   const { JobUuid } = await put<{ JobUuid: string }>(`/a/jobs/user/${name}`, {
     JsonParameters: JSON.stringify(parameters),
   });
+  onqueued?.(JobUuid);
   return endOfJob(JobUuid);
 }
 

@@ -39,11 +39,11 @@ export function foldersOf(restores: Restore[]) {
 
 /** Returns false if the person declines the restores that need consent. */
 export async function mayShare(restores: Restore[]) {
-  const items = itemsOf(restores.filter(({ NeedsConsent }) => NeedsConsent));
-  if (items.length === 0) return true;
+  const asked = restores.filter(({ NeedsConsent }) => NeedsConsent);
+  if (asked.length === 0) return true;
   return confirm({
-    title: t`Restore ${describe(items)}`,
-    text: t`This puts contents where more people can see them, such as a cell or link that was created later.`,
+    title: t`Restore ${describe(itemsOf(asked))}`,
+    text: `${t`This restores to ${foldersOf(asked)}.`} ${t`This puts contents where more people can see them, such as a cell or link that was created later.`}`,
     action: t`Restore and share`,
     danger: true,
   });
