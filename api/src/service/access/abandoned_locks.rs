@@ -17,10 +17,11 @@ use crate::service::paths::place::Place;
 use crate::service::people::identity::record_id;
 
 impl Service {
-    /// Removes the abandoned locks on an entry, and returns their number.
+    /// Removes those locks on an entry that are abandoned, and returns their number.
     ///
     /// # Errors
-    /// [`ErrorCode::Forbidden`] if it has only others; [`ErrorCode::NotFound`], [`ErrorCode::Unknown`].
+    /// [`ErrorCode::Forbidden`] if all must stay; [`ErrorCode::NotFound`],
+    /// [`ErrorCode::Unknown`].
     pub async fn break_abandoned_locks(
         &self,
         mut proof: Authorized<WriteTree, Place>,
