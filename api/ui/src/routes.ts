@@ -1,13 +1,12 @@
 import type { Component } from 'svelte';
 import Favourites from './files/Favourites.svelte';
 import Files from './files/Files.svelte';
-import Search from './files/Search.svelte';
 
 /** The screens by first path segment. `SCREENS` in `api/src/pages/page.rs` must list them too. */
 export const screens: Record<string, () => Promise<{ default: Component }>> = {
   f: async () => ({ default: Files }),
   favourites: async () => ({ default: Favourites }),
-  search: async () => ({ default: Search }),
+  search: () => import('./files/Search.svelte'),
   cells: () => import('./sharing/Cells.svelte'),
   item: () => import('./files/ItemLink.svelte'),
   bin: () => import('./files/Bin.svelte'),

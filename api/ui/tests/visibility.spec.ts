@@ -72,7 +72,10 @@ test('a rule stays until its grant has lost it in one step @long', async ({ page
   const Policies = [{ ...rule, actions: ['read'], description: Uuid }];
   await admin.call('PUT', '/a/policy', { Uuid, Name: Uuid, ResourceGroup: 'acl', Policies });
   const RootNodes = { a: { Path: `pydiods1/${Slug}` } };
-  const { UUID } = await admin.call('PUT', `/a/workspace/${Slug}`, { Label: Slug, RootNodes });
+  const { UUID } = (await admin.call('PUT', `/a/workspace/${Slug}`, {
+    Label: Slug,
+    RootNodes,
+  })) as { UUID: string };
   const Action = { Name: 'policy', Value: Uuid };
   await admin.call('PUT', '/a/acl', { RoleID: ben.uuid, WorkspaceID: UUID, Action });
   await signIn(page, admin, '/admin/policies');
@@ -101,11 +104,11 @@ test('a hand-over names the restrictions of the heir @long', async ({ page, admi
   await createCell(ana, ['personal-files/Plans'], await admin.createUser('Ben'));
   const NodeMetaName = { type: 'StringMatchCondition', jsonOptions: '{"matches":"pdf$"}' };
   const rule = { effect: 'deny', subjects: [`user:${heir.login}`], resources: ['acl'] };
-  const { Uuid } = await admin.call('PUT', '/a/policy', {
+  const { Uuid } = (await admin.call('PUT', '/a/policy', {
     Name: 'No PDFs',
     ResourceGroup: 'acl',
     Policies: [{ ...rule, actions: ['read'], conditions: { NodeMetaName } }],
-  });
+  })) as { Uuid: string };
   await signIn(page, admin, '/admin/people');
   await fill(page, { 'Filter people': ana.login });
   await chooseAction(page, ana.name, 'Delete account');

@@ -275,7 +275,8 @@ pub(crate) fn absent_or_fault(place: &Place, what: Option<answer::What>) -> Fail
         ),
         Some(answer::What::Absence(absence)) if absence.horizon != 0 => {
             let why = format!(
-                "{shown}: this time cannot be shown; without a gap, history reaches back to {} only",
+                "{shown}: this time cannot be shown; without a gap, history reaches back to \
+                 {} only",
                 crate::service::paths::instant::show(absence.horizon)
             );
             Failure::new(ErrorCode::OutsideRetention, why)

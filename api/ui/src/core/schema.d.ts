@@ -406,7 +406,7 @@ export interface components {
         };
         idmACL: {
             Action: components["schemas"]["idmACLAction"];
-            Actions?: components["schemas"]["idmACLAction"][];
+            Actions: components["schemas"]["idmACLAction"][];
             ID: string;
             NodeID: string;
             RoleID: string;

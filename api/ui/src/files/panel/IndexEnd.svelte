@@ -15,7 +15,7 @@
 </script>
 
 {#if indexed.value?.Cut}
-  {@const { Bytes, LastWords, LacksRoom } = indexed.value}
+  {const { Bytes, LastWords, LacksRoom } = $derived(indexed.value)}
   <p class="note">
     <Icon name="search" />
     <span class="anywhere">
