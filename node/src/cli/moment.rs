@@ -18,10 +18,11 @@ pub(super) fn past_text(text: &str) -> Result<String, String> {
 
 /// Parses a time or an age into the seconds that have passed since then.
 pub(super) fn age(text: &str) -> Result<u64, String> {
+    let now = System.now_micros();
     // A bare number must not become a moment in 1970, or an age in a guessed unit.
     super::amount::age(text).or_else(|why| match text.parse::<f64>() {
         Ok(_) => Err(why),
-        Err(_) => Ok(System.now_micros().saturating_sub(past(text)?) / 1_000_000),
+        Err(_) => Ok(now.saturating_sub(past_at(text, now)?) / 1_000_000),
     })
 }
 
