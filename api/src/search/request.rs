@@ -63,6 +63,7 @@ impl SearchTerms {
         let mut strict = Self { with_whole_words: true, ..self.clone() };
         let mut differs = false;
         for query in [&mut strict.in_name, &mut strict.in_text, &mut strict.anywhere] {
+            differs |= query.contains('"');
             if let Some(quoted) = with_values_quoted(query) {
                 *query = quoted;
                 differs = true;

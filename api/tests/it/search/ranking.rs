@@ -51,7 +51,8 @@ async fn typed_values_and_equal_names_come_first() {
     ];
     store(&node, &files).await;
     while_indexing(&node, folder.path(), async {
-        let cases: [(&str, &[&str]); 6] = [
+        let cases: [(&str, &[&str]); 7] = [
+            ("\"AB-77-004\"", &["Copy AB-77-004.txt", "exact.txt", "AB-77-0049.txt"]),
             ("AB-77-004", &["Copy AB-77-004.txt", "exact.txt", "AB-77-0049.txt"]),
             ("RE-2026-0042", &["invoice.txt", other, "newer.txt"]),
             ("RE 2026 0042", &[other, "newer.txt", "invoice.txt"]),

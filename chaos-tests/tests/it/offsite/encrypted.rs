@@ -123,7 +123,7 @@ async fn live_through_faults(flags: &str) -> BackupSite {
     assert!(returned.counter("skep_raft_snapshots_installed_total").await.unwrap() > 0);
     // The entries with the first markers have been purged.
     markers::write_inline(&returned).await;
-    site.run("backup rows");
+    site.run("backup ./rows");
 
     let mut run = site.command("backup run to --limit 1KiB --scratch scratch").spawn().unwrap();
     let groups = files_of_kind(&site.path("rows"), "rows").len();

@@ -20,7 +20,7 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     site.put("/common-files/large", 5_000_000).await;
     site.refuses("backup run unmounted/to", "not a backup target");
     site.refuses("backup s3://bucket/to", "use `skep backup run`");
-    assert!(site.run("backup metadata").contains("has no contents"));
+    assert!(site.run("backup ./metadata").contains("lacks all files above"));
     site.refuses("backup run n1", "holds other files");
     site.run("backup schedule to --every 1h");
     // Not even root can write there.
