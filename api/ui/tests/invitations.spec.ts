@@ -47,6 +47,7 @@ test('the page shows who is invited, and a corrected address is invited again @l
     await ana.call('PUT', '/a/user/guest', { Attributes: { email: 'typo@example.org' } });
     const other = await newPage(0);
     await signIn(other, ana, '/contacts');
+    await other.getByRole('tab', { name: 'External' }).click();
     await other.getByText('guest', { exact: true }).first().click();
     await press(other, 'Invite');
     await submit(other, 'Invite');
