@@ -60,7 +60,7 @@ const OVER_QUOTA =
 
 /** Returns a refusal with the names, sizes and times that the rest of the page shows. */
 function refusalOf({ code, message }: ApiError) {
-  const [, slug, quota, used] = OVER_QUOTA.exec(message) ?? [];
+  const [, slug = '', quota, used] = OVER_QUOTA.exec(message) ?? [];
   if (quota) {
     const place = workspaceOf(slug)?.label;
     const why = t`There isn’t enough room: ${formatBytes(+used)} of ${formatBytes(+quota)} are used. Delete something or ask for more.`;
