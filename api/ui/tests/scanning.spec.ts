@@ -72,8 +72,7 @@ test('blocked files are marked, and a missing scan is shown at once @long', asyn
   const ana = await admin.createUser('Ana');
   const files = { 'offer.txt': `${MARKER}!`, 'locked.zip': ENCRYPTED_ZIP, 'plain.txt': 'text' };
   const folder = await folderWith(ana, files);
-  const read = (name: string) =>
-    admin.call('POST', '/a/skep/content', { Path: `${folder}/${name}` });
+  const read = (name: string) => admin.get(`${folder}/${name}`);
   await expect(read('offer.txt')).rejects.toThrow('Skep.Test');
   const refusal = String(await read('locked.zip').catch((error: unknown) => error));
 
