@@ -142,7 +142,7 @@ async fn a_used_up_quota_is_no_fault(cluster: &ManualCluster, prometheus: &Prome
 
 #[test]
 fn every_rule_fires_for_its_fault_and_is_documented() {
-    let page = fs::read_to_string(deploy_folder().join("../docs/operating/alerts.md")).unwrap();
+    let page = fs::read_to_string(deploy_folder().join("../docs/operating/monitoring.md")).unwrap();
     for (_, name) in shipped("alerts.yml").lines().filter_map(|it| it.split_once("- alert: ")) {
         assert!(page.contains(&format!("`{name}`")), "{name} is not documented");
     }
