@@ -47,7 +47,7 @@ pub struct RunOptions {
     /// Run only rows whose names contain one of these comma-separated words
     #[arg(long, value_name = "FILTER")]
     pub rows: Option<String>,
-    /// Length of a round in seconds
+    /// Length of a round in seconds; with --scale, by the nodes' slowed clock
     #[arg(long, value_name = "S", default_value_t = 1.5, value_parser = positive)]
     pub seconds: f64,
     /// Number of rounds per row and measured system
@@ -71,6 +71,10 @@ pub struct RunOptions {
     #[arg(long, value_name = "N", requires = "large")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub people: Option<u64>,
+    /// With --scale: give each node one Nth of a core [default: the number of nodes, at least 15]
+    #[arg(long, value_name = "N", requires = "scale")]
+    #[arg(value_parser = clap::value_parser!(u32).range(2..=1_000))]
+    pub slowdown: Option<u32>,
     /// List the selected rows and exit
     #[arg(long)]
     pub list: bool,

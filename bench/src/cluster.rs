@@ -148,7 +148,7 @@ impl BenchCluster {
         preload: Option<Arc<Preload>>,
     ) -> Result<Self, Fault> {
         // Each node's RPC port is its API port plus 100.
-        let port = free_ports(112)?;
+        let port = free_ports(124)?;
         if let Some(preload) = &preload {
             (port + 100..).take(nodes).try_for_each(|port| preload.add_peer(port))?;
         }
@@ -425,7 +425,7 @@ fn first_group(status: &Value) -> Option<&Value> {
 /// expected for this cluster size.
 fn is_formed(status: &Value, nodes: usize) -> bool {
     let codes = BTreeMap::from([(1, "1+0"), (2, "1+1"), (6, "4+2"), (12, "8+3")]);
-    let code = codes.get(&nodes).copied().unwrap_or("2+1");
+    let code = codes.get(&nodes.min(12)).copied().unwrap_or("2+1");
     let groups = status["groups"].as_array().cloned().unwrap_or_default();
     let has_voters = |group: &Value| {
         group["voters"].as_array().is_some_and(|voters| voters.len() >= nodes.min(3))

@@ -22,7 +22,8 @@ pub(crate) const PACE_NOTICE: Duration = Duration::from_millis(200);
 const NEWEST_PACE: u64 = 0;
 const SYNC_DELAY: u64 = 8;
 const SENDS: u64 = 16;
-const PACES: u64 = 24;
+const PEER_SOCKETS: u64 = 24;
+const PACES: u64 = 32;
 const PACE_BYTES: u64 = 24;
 const ROUTES: u64 = PACES + 256 * PACE_BYTES;
 const CONTROL_BYTES: u64 = ROUTES + (2 << 16);
@@ -135,8 +136,17 @@ impl Preload {
 
     /// Returns the number of writes to peers' sockets so far, by all nodes.
     pub(crate) fn sends(&self) -> Result<u64, Fault> {
+        self.read(SENDS)
+    }
+
+    /// Returns the number of open sockets between the nodes. Each connection has two.
+    pub(crate) fn peer_sockets(&self) -> Result<u64, Fault> {
+        self.read(PEER_SOCKETS)
+    }
+
+    fn read(&self, offset: u64) -> Result<u64, Fault> {
         let mut bytes = [0; 8];
-        let read = self.control.read_exact_at(&mut bytes, SENDS);
+        let read = self.control.read_exact_at(&mut bytes, offset);
         read.map_err(|error| Fault::io("read", &self.control_path, error))?;
         Ok(u64::from_ne_bytes(bytes))
     }

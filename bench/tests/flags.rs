@@ -20,8 +20,12 @@ fn each_study_of_the_readme_lists_its_rows() {
 
 #[test]
 fn flags_that_a_study_would_ignore_are_refused() {
-    for flags in ["--scale --rivals .", "--counts --before x --before-name x", "--long --target x"]
-    {
+    for flags in [
+        "--scale --rivals .",
+        "--scale --before x --before-name x",
+        "--counts --before x --before-name x",
+        "--long --target x",
+    ] {
         assert!(is_accepted(flags), "{flags}");
     }
     for flags in [
@@ -30,6 +34,8 @@ fn flags_that_a_study_would_ignore_are_refused() {
         "--scanning --before x --before-name x",
         "--scanning --target x",
         "--scale --long",
+        "--scale --rivals . --before x --before-name x",
+        "--slowdown 20",
         "--files 300",
         "--target-login x",
     ] {

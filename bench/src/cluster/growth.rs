@@ -12,8 +12,8 @@ use crate::fault::Fault;
 use crate::http_client::Address;
 
 /// The time for which no voter or leader may move before a cluster counts as calm.
-const CALM: Duration = Duration::from_secs(20);
-/// After this time only the voters must stay, since leaders may keep moving on a busy machine.
+const CALM: Duration = Duration::from_secs(12);
+/// The longest wait for leaders after the last voter has moved. A busy machine keeps them moving.
 const LEADERS_WAIT_MAX: Duration = Duration::from_secs(90);
 const CALM_WAIT_MAX: Duration = Duration::from_secs(900);
 
@@ -39,12 +39,24 @@ impl BenchCluster {
         self.file.nodes.iter().map(|node| node.config.with_file_name("")).collect()
     }
 
-    /// Joins and starts a node that is configured like the first.
-    pub(crate) async fn add_node(&mut self) -> Result<(), Fault> {
-        self.add_named_node(format!("n{}", self.file.nodes.len() + 1)).await
+    /// Joins and starts nodes that are configured like the first, until there are `count`.
+    pub(crate) async fn grow_to(&mut self, count: usize) -> Result<(), Fault> {
+        let added = self.file.nodes.len()..count;
+        for place in added.clone() {
+            self.join_and_launch(format!("n{}", place + 1)).await?;
+        }
+        for place in added {
+            self.wait_node_ready(place).await?;
+        }
+        Ok(())
     }
 
     pub(super) async fn add_named_node(&mut self, name: String) -> Result<(), Fault> {
+        self.join_and_launch(name).await?;
+        self.wait_node_ready(self.file.nodes.len() - 1).await
+    }
+
+    async fn join_and_launch(&mut self, name: String) -> Result<(), Fault> {
         let place = self.file.nodes.len();
         let folder = self.folder.path().join("c").join(&name);
         let cannot = |error| Fault::io("configure", &name, error);
@@ -68,7 +80,7 @@ impl BenchCluster {
         fs::rename(&joining, &config).map_err(cannot)?;
         let address = Address::on_loopback(&name, port)?;
         let api = format!("http://{}", address.socket);
-        self.restart(KilledNode { place, address, config: config.clone() }).await?;
+        self.launch(KilledNode { place, address, config: config.clone() }, &[])?;
         let (id, pid) = (self.file.nodes[place - 1].id + 1, self.side.pids[place]);
         self.file.nodes.push(BenchNodeEntry { id, name, api, pid, config });
         Ok(())
@@ -77,27 +89,37 @@ impl BenchCluster {
     /// Waits until no data, voter or leader moves and the search has caught up. Returns the status.
     pub(crate) async fn wait_calm(&self) -> Result<Value, Fault> {
         let begun = Instant::now();
-        let (mut layout, mut since) = (Vec::new(), begun);
+        let mut voters = Vec::new();
+        let mut leaders = Vec::new();
+        let mut placed_at = begun;
+        let mut led_at = begun;
         loop {
             let status = self.status().await?;
             let list = |name: &str| status[name].as_array().into_iter().flatten();
-            let minds_leaders = begun.elapsed() < LEADERS_WAIT_MAX;
-            let leaders = list("groups").filter(|_| minds_leaders).map(|group| &group["leader"]);
-            let voters = list("groups").map(|group| &group["voters"]);
-            let now: Vec<String> = voters.chain(leaders).map(Value::to_string).collect();
-            let indexes = list("workers").any(|it| it["name"] == "search" && it["queue"] != 0);
-            if now != layout || indexes || status["settled"] != true {
-                (layout, since) = (now, Instant::now());
-            } else if since.elapsed() > CALM {
+            let column = |name: &str| -> Vec<String> {
+                list("groups").map(|group| group[name].to_string()).collect()
+            };
+            let has_work =
+                |name: &str| list("workers").any(|it| it["name"] == name && it["queue"] != 0);
+            let is_busy = has_work("membership") || has_work("search") || status["settled"] != true;
+            if is_busy || column("voters") != voters {
+                voters = column("voters");
+                placed_at = Instant::now();
+            }
+            if has_work("leaders") || column("leader") != leaders {
+                leaders = column("leader");
+                led_at = Instant::now();
+            }
+            if placed_at.max(led_at).elapsed() > CALM || placed_at.elapsed() > LEADERS_WAIT_MAX {
                 return Ok(status);
             }
             if begun.elapsed() > CALM_WAIT_MAX {
                 return Err(Fault::new(format!(
-                    "the cluster is not calm after {CALM_WAIT_MAX:?}: {layout:?} {}",
+                    "the cluster is not calm after {CALM_WAIT_MAX:?}: {voters:?} {}",
                     status["warnings"]
                 )));
             }
-            tokio::time::sleep(Duration::from_secs(3)).await;
+            tokio::time::sleep(Duration::from_secs(2)).await;
         }
     }
 }

@@ -1,5 +1,5 @@
 /* Preloaded into the nodes of a benchmark. It slows their clocks and timers, lengthens their syncs,
- * counts their writes to peers, and leads their connections to peers through proxies.
+ * counts their writes and connections to peers, and leads those connections through proxies.
  *
  * The benchmark steers it through the file that SKEP_BENCH_CONTROL names. `gettimeofday` and
  * `pthread_cond_timedwait` keep the real time; RocksDB uses them together for rare tasks. */
@@ -43,11 +43,12 @@ static volatile struct control {
     uint8_t newest_pace;
     nanos sync_delay;
     uint64_t sends;
+    uint64_t peer_sockets;
     struct pace paces[256];
     /* For each port of a peer, the port to connect to. For other ports, 0. */
     uint16_t routes[1 << 16];
 } *control;
-_Static_assert(offsetof(struct control, routes) == 6168, "preload.rs knows this layout");
+_Static_assert(offsetof(struct control, routes) == 6176, "preload.rs knows this layout");
 
 /* The Unix time at which the monotonic clock was 0. */
 static nanos boot;
@@ -175,10 +176,17 @@ static uint16_t route(const struct sockaddr_in *address) {
     return control->routes[ntohs(address->sin_port)];
 }
 
+static void mark_peer(int socket, char is) {
+    char was = is_peer[(uint16_t)socket];
+    is_peer[(uint16_t)socket] = is;
+    if (!control || is == was) return;
+    __atomic_fetch_add(&control->peer_sockets, is - was, __ATOMIC_RELAXED);
+}
+
 int connect(int socket, __CONST_SOCKADDR_ARG address, socklen_t length) {
     REAL(connect);
     uint16_t port = route(address.__sockaddr_in__);
-    is_peer[(uint16_t)socket] = port != 0;
+    mark_peer(socket, port != 0);
     if (!port) return real(socket, address, length);
     struct sockaddr_in routed = *address.__sockaddr_in__;
     routed.sin_port = htons(port);
@@ -190,13 +198,13 @@ int accept4(int listener, __SOCKADDR_ARG address, socklen_t *length, int flags) 
     int socket = real(listener, address, length, flags);
     struct sockaddr_in own;
     socklen_t size = sizeof own;
-    if (socket >= 0) is_peer[(uint16_t)socket] = !getsockname(socket, &own, &size) && route(&own);
+    if (socket >= 0) mark_peer(socket, !getsockname(socket, &own, &size) && route(&own));
     return socket;
 }
 
 int close(int file) {
     REAL(close);
-    is_peer[(uint16_t)file] = 0;
+    mark_peer(file, 0);
     return real(file);
 }
 

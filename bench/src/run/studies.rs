@@ -61,8 +61,11 @@ fn check_combination(options: &RunOptions) -> Result<(), Fault> {
         return Err(Fault::new("--rivals can be used with no other study than --scale"));
     }
     let is_study = flags.is_any() || options.rivals.is_some();
-    if options.before.is_some() && is_study && !flags.counts && flags.delay.is_none() {
-        return Err(Fault::new("only the usual rows, --counts and --delay compare two commits"));
+    let compares = flags.counts || flags.delay.is_some() || flags.scale;
+    if options.before.is_some() && is_study && (!compares || options.rivals.is_some()) {
+        return Err(Fault::new(
+            "only the usual rows, --counts, --delay and --scale without --rivals compare commits",
+        ));
     }
     Ok(())
 }
@@ -90,9 +93,9 @@ mod tests {
         let selected = |filter| super::selected(crate::scale::row_names(false), Some(filter));
         assert_eq!(
             selected("3n, idle").unwrap(),
-            ["3n/get/2k/c64", "3n/mixed/2k/c64", "3n/indexed-mixed/2k/c64", "idle"]
+            ["3n/costs", "3n/get/2k/c64", "3n/mixed/2k/c64", "3n/mixed/2k/c256", "idle"]
         );
-        assert_eq!(selected("16k").unwrap(), ["12n-2+1/mixed/16k/c64", "12n/mixed/16k/c64"]);
+        assert_eq!(selected("16k").unwrap(), ["12n/mixed/16k/c64"]);
         assert!(selected("7n").unwrap_err().to_string().contains("idle, footprint"));
     }
 }

@@ -2,13 +2,17 @@
 
 use crate::rivals::Rival;
 
-/// A cluster that is compared with three nodes of the same store.
+/// A cluster that is compared with three nodes of the same store, or with its twin.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClusterShape {
     pub(super) name: &'static str,
     pub(super) nodes: u16,
     pub(super) store: ScaledStore,
     pub(super) loads: &'static [ScaleLoad],
+    /// Whether it has the row `costs`.
+    pub(super) has_costs: bool,
+    /// Whether it is compared with an equal cluster of the same binary, which shows the noise.
+    pub(super) is_twin: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -17,8 +21,8 @@ pub(super) enum ScaledStore {
     Skep(&'static [&'static str]),
     /// Spread Skep, whose users first write while it has three nodes.
     GrownSkep,
-    /// The same, but it is spread only after it has grown, and its homes are then moved.
-    MovedSkep,
+    /// Unspread Skep, whose three busy groups are led by different nodes.
+    BaseSkep,
     Rival(Rival),
 }
 
@@ -44,20 +48,28 @@ pub(super) enum RequestMix {
     MixedIndexed,
 }
 
-pub(super) const GET: ScaleLoad =
-    ScaleLoad { mix: RequestMix::Gets, file_bytes: 2 << 10, connections: 64 };
-pub(super) const MIXED: ScaleLoad = ScaleLoad { mix: RequestMix::Mixed, ..GET };
+const GET: ScaleLoad = ScaleLoad { mix: RequestMix::Gets, file_bytes: 2 << 10, connections: 64 };
+const MIXED: ScaleLoad = ScaleLoad { mix: RequestMix::Mixed, ..GET };
 const MIXED_16K: ScaleLoad = ScaleLoad { file_bytes: 16 << 10, ..MIXED };
-pub(super) const INDEXED: ScaleLoad = ScaleLoad { mix: RequestMix::MixedIndexed, ..GET };
+const INDEXED: ScaleLoad = ScaleLoad { mix: RequestMix::MixedIndexed, ..GET };
+const MANY_MIXED: ScaleLoad = ScaleLoad { connections: 256, ..MIXED };
 const FEW_GET: ScaleLoad = ScaleLoad { connections: 8, ..GET };
 const FEW_MIXED: ScaleLoad = ScaleLoad { connections: 8, ..MIXED };
 const LARGE_GET: ScaleLoad = ScaleLoad { file_bytes: 4 << 20, connections: 4, ..GET };
 const LARGE_PUT: ScaleLoad = ScaleLoad { mix: RequestMix::Puts, connections: 2, ..LARGE_GET };
 
-/// First downloads displace the remembered ones, and an index never stops, so they come last.
+/// The requests that the row `costs` sends one at a time.
+pub(super) const SINGLE_LOADS: [ScaleLoad; 3] = [
+    ScaleLoad { connections: 1, ..GET },
+    ScaleLoad { mix: RequestMix::Puts, connections: 1, ..GET },
+    ScaleLoad { mix: RequestMix::Puts, connections: 1, ..MIXED_16K },
+];
+
+/// First downloads displace the remembered ones, so they come last.
 pub(super) const LOADS: [ScaleLoad; 10] = [
     GET,
     MIXED,
+    MANY_MIXED,
     MIXED_16K,
     FEW_GET,
     FEW_MIXED,
@@ -65,22 +77,24 @@ pub(super) const LOADS: [ScaleLoad; 10] = [
     LARGE_GET,
     LARGE_PUT,
     ScaleLoad { mix: RequestMix::FirstGets, ..GET },
-    INDEXED,
 ];
 
 const TWELVE: ClusterShape = ClusterShape {
     name: "12n",
     nodes: 12,
     store: ScaledStore::Skep(&["--spread"]),
-    loads: &[GET, MIXED, INDEXED],
+    loads: &[MIXED],
+    has_costs: false,
+    is_twin: false,
 };
+const GROWN: ClusterShape = ClusterShape { store: ScaledStore::GrownSkep, ..TWELVE };
 
 /// The plot shows the first four.
-pub(super) const SHAPES: [ClusterShape; 10] = [
+pub(super) const SHAPES: [ClusterShape; 12] = [
     ClusterShape {
         name: "12n-2+1",
         store: ScaledStore::Skep(&["--spread", "--profile", "2+1"]),
-        loads: &[GET, MIXED, MIXED_16K],
+        loads: &[GET, MIXED],
         ..TWELVE
     },
     ClusterShape { loads: &LOADS, ..TWELVE },
@@ -99,54 +113,66 @@ pub(super) const SHAPES: [ClusterShape; 10] = [
     ClusterShape {
         name: "12n-4+2",
         store: ScaledStore::Skep(&["--spread", "--profile", "4+2"]),
-        loads: &[MIXED],
         ..TWELVE
     },
+    ClusterShape { name: "12n-unspread", store: ScaledStore::Skep(&[]), ..TWELVE },
     ClusterShape {
-        name: "12n-unspread",
-        store: ScaledStore::Skep(&[]),
-        loads: &[GET, MIXED],
+        name: "3n",
+        nodes: 3,
+        loads: &[GET, MIXED, MANY_MIXED],
+        has_costs: true,
         ..TWELVE
     },
-    ClusterShape { name: "3n", nodes: 3, ..TWELVE },
     ClusterShape { name: "6n", nodes: 6, ..TWELVE },
-    ClusterShape { name: "3n-to-12n", store: ScaledStore::GrownSkep, ..TWELVE },
-    ClusterShape { name: "12n-moved", store: ScaledStore::MovedSkep, loads: &[MIXED], ..TWELVE },
+    ClusterShape { name: "24n", nodes: 24, ..TWELVE },
+    // An index never stops following the writes, so its load comes last.
+    ClusterShape { name: "3n-to-12n", loads: &[MIXED, INDEXED], has_costs: true, ..GROWN },
+    ClusterShape {
+        name: "3n-to-24n",
+        nodes: 24,
+        loads: &[MIXED, MANY_MIXED],
+        has_costs: true,
+        ..GROWN
+    },
+    ClusterShape { name: "twins", is_twin: true, ..GROWN },
 ];
 
 /// The least multiples of three nodes' rate.
-pub(super) const RATE_AIMS: [(&str, f64); 7] = [
+pub(super) const RATE_AIMS: [(&str, f64); 10] = [
+    ("3n-to-12n/mixed/2k/c64", 2.1),
+    ("3n-to-24n/mixed/2k/c64", 3.3),
     ("12n/get/2k/c64", 3.0),
-    ("12n/mixed/2k/c64", 2.5),
+    ("12n/mixed/2k/c64", 2.1),
     ("12n-4+2/mixed/2k/c64", 2.8),
     ("12n-2+1/mixed/2k/c64", 3.2),
     ("12n/mixed/16k/c64", 2.1),
     ("3n/get/2k/c64", 0.85),
     ("3n/mixed/2k/c64", 0.85),
+    ("3n/mixed/2k/c256", 0.95),
 ];
-/// The least part that a cluster with moved homes reaches of one that was spread from the start.
-pub(super) const MOVED_AIM: RowShareAim =
-    RowShareAim { row: "12n-moved/mixed/2k/c64", base: "12n/mixed/2k/c64", share: 0.9 };
-/// The most sends per request.
-pub(super) const SEND_AIMS: [(&str, f64); 2] =
-    [("12n/get/2k/c64", 0.5), ("12n/mixed/16k/c64", 6.0)];
+/// The largest percentage by which equal clusters differ.
+pub(super) const TWINS_AIM: (&str, f64) = ("twins/mixed/2k/c64", 5.0);
+/// The largest difference between two nodes' numbers of busy replicas.
+pub(super) const SPREAD_AIMS: [(&str, f64); 2] =
+    [("3n-to-12n/mixed/2k/c64", 2.0), ("3n-to-24n/mixed/2k/c64", 2.0)];
+/// The highest counts per request.
+pub(super) const COUNT_AIMS: [(&str, &str, f64); 2] =
+    [("12n/get/2k/c64", "sends", 0.5), ("24n/mixed/2k/c64", "applied", 0.25)];
 /// The largest percentage of the search index on one node. In `12n`, `common-put` would skew it.
 pub(super) const INDEX_AIM: (&str, f64) = ("3n-to-12n/indexed-mixed/2k/c64", 30.0);
-
-/// An aim for one row's gain as a part of another's.
-pub(super) struct RowShareAim {
-    pub(super) row: &'static str,
-    pub(super) base: &'static str,
-    pub(super) share: f64,
-}
 
 impl ClusterShape {
     pub(super) fn row(&self, load: &ScaleLoad) -> String {
         format!("{}/{}", self.name, load.name())
     }
 
+    pub(super) fn costs_row(&self) -> String {
+        format!("{}/costs", self.name)
+    }
+
     pub(super) fn rows(&self) -> impl Iterator<Item = String> {
-        self.loads.iter().map(|load| self.row(load))
+        let costs = self.has_costs.then(|| self.costs_row());
+        costs.into_iter().chain(self.loads.iter().map(|load| self.row(load)))
     }
 }
 
@@ -169,14 +195,16 @@ impl ScaleLoad {
 
 #[cfg(test)]
 mod tests {
+    use super::{COUNT_AIMS, INDEX_AIM, RATE_AIMS, SPREAD_AIMS, TWINS_AIM};
+
     #[test]
     fn every_aim_has_a_row() {
         let rows = crate::scale::row_names(false);
+        let counts = COUNT_AIMS.map(|(row, _count, aim)| (row, aim));
         for (name, _aim) in
-            super::RATE_AIMS.into_iter().chain(super::SEND_AIMS).chain([super::INDEX_AIM])
+            [&RATE_AIMS[..], &SPREAD_AIMS, &counts, &[INDEX_AIM, TWINS_AIM]].concat()
         {
             assert!(rows.iter().any(|row| row == name), "{name}");
         }
-        assert!(rows.iter().any(|row| row == super::MOVED_AIM.row));
     }
 }

@@ -78,6 +78,26 @@ impl<'a> LoadClients<'a> {
         Ok(())
     }
 
+    /// Sends one request at a time, through each node in turn, until `is_done` holds for the number
+    /// of those that were served. Returns that number.
+    pub(super) async fn run_singly(
+        &self,
+        connections: &mut [Connection],
+        is_done: impl Fn(usize) -> bool,
+    ) -> Result<usize, Fault> {
+        let users = &self.subject.users;
+        let files = 0..self.subject.files_to_read(self.load.file_bytes);
+        let mut served = 0;
+        while !is_done(served) {
+            let user = &users[rand::random_range(0..users.len())];
+            let operation = self.operation(user, rand::random_range(files.clone()), false);
+            let node = served % connections.len();
+            user.client.perform(&mut connections[node], &operation).await?;
+            served += 1;
+        }
+        Ok(served)
+    }
+
     fn operation(&self, user: &BenchUser, number: u64, is_writing_turn: bool) -> Operation {
         static NEXT_FILE: AtomicU64 = AtomicU64::new(FILES / 5);
         // The first of five numbers is that of a common file.

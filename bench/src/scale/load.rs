@@ -4,37 +4,41 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use super::catalog::ScaleLoad;
+use super::busy::BusyGroups;
+use super::catalog::{RequestMix, ScaleLoad};
 use super::clients::LoadClients;
-use super::shares::{CpuShares, SLOWDOWN};
+use super::shares::CpuShares;
 use super::subject::ScaleSubject;
 use crate::fault::Fault;
 use crate::measure::median;
 use crate::processes;
 use crate::workload::as_f64;
 
+// These times are those of the slowed clock.
 /// The unmeasured start of a load, which opens the connections and fills the queues.
-const WARM_UP: Duration = Duration::from_secs(3);
+const WARM_UP: Duration = Duration::from_millis(500);
 /// The sizes of files for which twelve nodes open thousands of shard connections.
 const SHORT_FILE_BYTES: Range<u64> = 4097..128 << 10;
-const WARM_UP_OF_POOLS: Duration = Duration::from_secs(45);
+const WARM_UP_OF_POOLS: Duration = Duration::from_secs(3);
 /// The longest wait for further requests, before and after the rounds.
-const TURN_MAX: Duration = Duration::from_secs(10);
+const TURN_MAX: Duration = Duration::from_secs(1);
 
 pub(super) const SENDS: &str = "sends";
+pub(super) const CALLS: &str = "calls";
 /// The other counts, and the metrics whose sum each is.
 pub(super) const COUNTS: [(&str, &[&str]); 5] = [
-    ("calls", &["skep_peer_calls_total"]),
+    (CALLS, &["skep_peer_calls_total"]),
     ("forwards", &["skep_raft_forwarded_commands_count"]),
     ("applied", &["skep_raft_applied_entries_total"]),
     ("syncs", &["skep_log_syncs_total", "skep_device_fsyncs_total"]),
     ("audited", &["skep_api_audited_reads_total"]),
 ];
 
-/// The same load on a cluster and on three nodes.
+/// The same load on a cluster and on the one that it is compared with.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct LoadPair {
     pub(super) scaled: LoadRates,
@@ -43,8 +47,6 @@ pub(super) struct LoadPair {
     pub(super) generator_use: f64,
     /// The largest node's part of the whole search index, if there is one.
     pub(super) index_share: Option<f64>,
-    /// The number of Raft groups of the scaled cluster.
-    pub(super) groups: Option<usize>,
     /// The length of all rounds together, by the slowed clock.
     pub(super) seconds: Option<f64>,
 }
@@ -61,6 +63,19 @@ pub(super) struct LoadRates {
     pub(super) refused: f64,
     /// The counts of all nodes, per request.
     pub(super) counts: BTreeMap<String, f64>,
+    /// The mean number of a node's connections with its peers, after the load.
+    pub(super) connections: Option<f64>,
+    /// The most memory of any node after the load, without mapped files.
+    pub(super) memory_bytes: Option<u64>,
+    /// Missing unless the load writes to Skep.
+    pub(super) busy: Option<BusyGroups>,
+}
+
+impl LoadRates {
+    /// Returns the processor time that all nodes together spent on a request.
+    pub(super) fn cpu_micros(&self) -> f64 {
+        1e6 * self.uses.iter().sum::<f64>() / mean(&self.rates)
+    }
 }
 
 impl LoadPair {
@@ -73,7 +88,7 @@ pub(super) fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / count(values.len())
 }
 
-fn count(length: usize) -> f64 {
+pub(super) fn count(length: usize) -> f64 {
     as_f64(u64::try_from(length).unwrap_or(u64::MAX))
 }
 
@@ -81,12 +96,14 @@ fn count(length: usize) -> f64 {
 struct LoadWindow {
     time: Range<Instant>,
     rounds: u32,
+    slowdown: u32,
     /// The part of a real core that each process used.
     uses: BTreeMap<u32, f64>,
     /// The sends of each cluster that counts them, by its first process.
     sends: BTreeMap<u32, f64>,
 }
 
+/// Measures rounds whose length is given by the slowed clock.
 pub(super) async fn measure(
     shares: &CpuShares,
     subjects: [&ScaleSubject; 2],
@@ -96,51 +113,55 @@ pub(super) async fn measure(
 ) -> Result<LoadPair, Fault> {
     let [scaled, base] = subjects.map(|subject| LoadClients::new(subject, load));
     let pids = subjects.map(|subject| subject.side.pids.as_slice()).concat();
-    let set_slowdown = |slowdown| {
-        let mut preloads = subjects.iter().flat_map(|subject| &subject.preload);
-        preloads.try_for_each(|preload| preload.set_slowdown(slowdown))
-    };
+    let slowdown = shares.slowdown;
+    let set_slowdown = |slowdown| try_join_all(subjects.map(|it| it.set_slowdown(slowdown)));
+    let statuses = || try_join_all(subjects.map(ScaleSubject::status));
+    let before = statuses().await?;
     // The clocks are slow whenever the nodes are, or timeouts would expire. They are also slow
     // between the two readings of the counters, which would otherwise include much idle work.
-    set_slowdown(SLOWDOWN)?;
+    set_slowdown(slowdown).await?;
     let measured = async {
-        sleep(crate::preload::PACE_NOTICE).await;
         let base_before = counters(base.subject).await?;
         let scaled_before = counters(scaled.subject).await?;
         let held = shares.hold(&pids)?;
         let steer = async {
             let fills_pools = SHORT_FILE_BYTES.contains(&load.file_bytes);
-            sleep(if fills_pools { WARM_UP_OF_POOLS } else { WARM_UP }).await;
-            wait_for_turn([&scaled, &base]).await;
-            let window = watch(subjects, &pids, round, rounds).await?;
+            sleep(slowdown * if fills_pools { WARM_UP_OF_POOLS } else { WARM_UP }).await;
+            wait_for_turn([&scaled, &base], slowdown).await;
+            let window = watch(subjects, &pids, round, rounds, slowdown).await?;
             // The last round's requests must end under the same conditions.
-            wait_for_turn([&scaled, &base]).await;
+            wait_for_turn([&scaled, &base], slowdown).await;
             scaled.is_stopped.set(true);
             base.is_stopped.set(true);
             drop(held);
             Ok(window)
         };
         let (window, (), ()) = tokio::try_join!(steer, scaled.run(), base.run())?;
-        Ok(LoadPair {
+        Ok::<_, Fault>(LoadPair {
             scaled: rates(&scaled, &window, &scaled_before).await?,
             base: rates(&base, &window, &base_before).await?,
             generator_use: window.uses[&std::process::id()],
             index_share: None,
-            groups: scaled.subject.groups,
-            seconds: Some(seconds(&window.time) / f64::from(SLOWDOWN)),
+            seconds: Some(seconds(&window.time) / f64::from(slowdown)),
         })
     }
     .await;
-    set_slowdown(1)?;
-    measured
+    set_slowdown(1).await?;
+    let mut pair = measured?;
+    if !matches!(load.mix, RequestMix::Gets | RequestMix::FirstGets) {
+        let after = statuses().await?;
+        pair.scaled.busy = BusyGroups::between(&before[0], &after[0], pair.scaled.uses.len());
+        pair.base.busy = BusyGroups::between(&before[1], &after[1], pair.base.uses.len());
+    }
+    Ok(pair)
 }
 
 /// Waits until both clusters have served two more requests for each client.
-async fn wait_for_turn(loads: [&LoadClients<'_>; 2]) {
+async fn wait_for_turn(loads: [&LoadClients<'_>; 2], slowdown: u32) {
     let begun = Instant::now();
     let served = |load: &LoadClients<'_>| load.served.borrow().len();
     for (load, goal) in loads.map(|load| (load, served(load) + 2 * load.count())) {
-        while served(load) < goal && begun.elapsed() < TURN_MAX {
+        while served(load) < goal && begun.elapsed() < TURN_MAX * slowdown {
             sleep(Duration::from_millis(100)).await;
         }
     }
@@ -151,6 +172,7 @@ async fn watch(
     nodes: &[u32],
     round: Duration,
     rounds: u32,
+    slowdown: u32,
 ) -> Result<LoadWindow, Fault> {
     let preloads =
         || subjects.iter().filter_map(|it| Some((it.side.pids[0], it.preload.as_ref()?)));
@@ -158,7 +180,7 @@ async fn watch(
     let pids = [nodes, &[std::process::id()]].concat();
     let before = processes::cpu_seconds_of_each(&pids);
     let begun = Instant::now();
-    sleep(round * rounds).await;
+    sleep(round * rounds * slowdown).await;
     let after = processes::cpu_seconds_of_each(&pids);
     let time = begun..Instant::now();
     let mut sends = BTreeMap::new();
@@ -167,10 +189,10 @@ async fn watch(
     }
     let uses = after.iter().zip(before).map(|(after, before)| (after - before) / seconds(&time));
     let uses = pids.into_iter().zip(uses).collect();
-    Ok(LoadWindow { time, rounds, uses, sends })
+    Ok(LoadWindow { time, rounds, slowdown, uses, sends })
 }
 
-async fn counters(subject: &ScaleSubject) -> Result<BTreeMap<String, f64>, Fault> {
+pub(super) async fn counters(subject: &ScaleSubject) -> Result<BTreeMap<String, f64>, Fault> {
     let mut found = BTreeMap::new();
     for node in (0..subject.side.pids.len()).filter(|_node| subject.is_skep()) {
         let text = subject.side.get(node, "/metrics").await?;
@@ -188,7 +210,7 @@ async fn rates(
     window: &LoadWindow,
     before: &BTreeMap<String, f64>,
 ) -> Result<LoadRates, Fault> {
-    let slowdown = f64::from(SLOWDOWN);
+    let slowdown = f64::from(window.slowdown);
     let side = &clients.subject.side;
     let served = clients.served.take();
     let mut counts = counters(clients.subject).await?;
@@ -214,6 +236,9 @@ async fn rates(
         uses: side.pids.iter().map(|pid| slowdown * window.uses[pid]).collect(),
         refused: refused / (refused + count(served.len())),
         counts,
+        connections: clients.subject.peer_connections()?,
+        memory_bytes: Some(processes::anonymous_bytes(&side.pids)),
+        busy: None,
     })
 }
 

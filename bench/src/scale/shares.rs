@@ -10,18 +10,15 @@ use std::time::{Duration, Instant};
 use crate::fault::Fault;
 use crate::processes;
 
-/// A node gets one part in this many of a core, so that two clusters of 12 and 3 fill one core.
-pub(super) const SLOWDOWN: u32 = 15;
 /// The smallest quota that the kernel accepts.
 const QUOTA_MICROS: u32 = 1_000;
-const PERIOD_MICROS: u32 = QUOTA_MICROS * SLOWDOWN;
 /// A group's name consists of this, the benchmark's process id and a number.
 const PREFIX: &str = "skep-bench.tmp-";
 /// How long killed processes may keep their groups busy.
 const EMPTY_WAIT_MAX: Duration = Duration::from_secs(10);
 const ADVICE: &str = "--scale holds each node to a share of a processor. Run it as root with a \
     writable /sys/fs/cgroup, or under `systemd-run --user --scope -p CPUWeight=100`. The rows \
-    `idle` and `footprint` need no cgroup";
+    `costs`, `idle` and `footprint` need no cgroup";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CgroupVersion {
@@ -34,6 +31,8 @@ enum CgroupVersion {
 pub(super) struct CpuShares {
     version: CgroupVersion,
     groups: Vec<PathBuf>,
+    /// A node gets one part in this many of a core.
+    pub(super) slowdown: u32,
 }
 
 /// Keeps the limits in force until it is dropped.
@@ -41,20 +40,25 @@ pub(super) struct CpuShares {
 pub(super) struct HeldShares<'a>(&'a CpuShares);
 
 impl CpuShares {
-    pub(super) fn create() -> Result<Self, Fault> {
+    pub(super) fn create(nodes: u16, slowdown: u32) -> Result<Self, Fault> {
         let read = |path| fs::read_to_string(path).unwrap_or_default();
-        Self::create_in(&read("/proc/self/mountinfo"), &read("/proc/self/cgroup"))
+        Self::create_in(&read("/proc/self/mountinfo"), &read("/proc/self/cgroup"), nodes, slowdown)
             .map_err(|fault| fault.at("no cgroup can be made").advise(ADVICE))
     }
 
-    fn create_in(mounts: &str, memberships: &str) -> Result<Self, Fault> {
+    fn create_in(
+        mounts: &str,
+        memberships: &str,
+        nodes: u16,
+        slowdown: u32,
+    ) -> Result<Self, Fault> {
         let (version, parent) = [CgroupVersion::One, CgroupVersion::Two]
             .into_iter()
             .find_map(|version| Some((version, parent_group(version, mounts, memberships)?)))
             .ok_or_else(|| Fault::new("the controller `cpu` is not available to this process"))?;
         remove_leftovers(&parent);
-        let mut shares = Self { version, groups: Vec::new() };
-        for number in 0..SLOWDOWN {
+        let mut shares = Self { version, groups: Vec::new(), slowdown };
+        for number in 0..nodes {
             let group = parent.join(format!("{PREFIX}{}-{number}", std::process::id()));
             fs::create_dir(&group).map_err(|error| Fault::io("create", group.display(), error))?;
             shares.groups.push(group);
@@ -78,13 +82,14 @@ impl CpuShares {
     fn set_quota(&self, micros: Option<u32>) -> Result<(), Fault> {
         let quota = micros.map(|micros| micros.to_string());
         let quota = quota.as_deref();
+        let period = QUOTA_MICROS * self.slowdown;
         self.groups.iter().try_for_each(|group| match self.version {
             CgroupVersion::One => {
-                write(group, "cpu.cfs_period_us", &PERIOD_MICROS.to_string())?;
+                write(group, "cpu.cfs_period_us", &period.to_string())?;
                 write(group, "cpu.cfs_quota_us", quota.unwrap_or("-1"))
             }
             CgroupVersion::Two => {
-                write(group, "cpu.max", &format!("{} {PERIOD_MICROS}", quota.unwrap_or("max")))
+                write(group, "cpu.max", &format!("{} {period}", quota.unwrap_or("max")))
             }
         })
     }
@@ -176,7 +181,7 @@ mod tests {
             fs::create_dir_all(folder).unwrap();
         }
         let mounts = format!("1 0 0:1 / {} rw - cgroup2 cgroup2 rw\n", root.path().display());
-        let create = || CpuShares::create_in(&mounts, "0::/slice/own\n");
+        let create = || CpuShares::create_in(&mounts, "0::/slice/own\n", 2, 27);
         write(&slice, "cgroup.subtree_control", "cpuset memory\n").unwrap();
         assert!(create().unwrap_err().to_string().contains("not available"));
 
@@ -185,9 +190,9 @@ mod tests {
         assert!(!leftover.exists() && running.exists());
         let read = |name| fs::read_to_string(shares.groups[1].join(name)).unwrap();
         let held = shares.hold(&[7, 8]).unwrap();
-        assert_eq!([read("cgroup.procs"), read("cpu.max")], ["8", "1000 15000"]);
+        assert_eq!([read("cgroup.procs"), read("cpu.max")], ["8", "1000 27000"]);
         drop(held);
-        assert_eq!(read("cpu.max"), "max 15000");
+        assert_eq!(read("cpu.max"), "max 27000");
         assert_eq!(fs::read_dir(slice.join("own")).unwrap().count(), 0);
     }
 }

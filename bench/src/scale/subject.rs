@@ -1,10 +1,12 @@
 //! One of the two clusters of a comparison, with its users and the files that they read.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use serde_json::Value;
 
 use super::catalog::{RequestMix, ScaleLoad, ScaledStore};
 use super::footprint::IndexSizes;
@@ -12,13 +14,16 @@ use super::people::{BenchUser, FILE_BYTES, FILES, Office, USERS};
 use crate::cli::RunOptions;
 use crate::cluster::BenchCluster;
 use crate::fault::Fault;
-use crate::preload::Preload;
+use crate::preload::{PACE_NOTICE, Preload};
 use crate::protocol::Operation;
 use crate::rivals::{Rival, RivalCluster, RivalSetup};
 use crate::side::Side;
+use crate::workload::as_f64;
 
 /// The time in which all nodes of a rival learn of new buckets.
 const BUCKETS_KNOWN: Duration = Duration::from_secs(2);
+/// The leaders of the base. Left to chance, two of these groups would often share one.
+const BASE_LEADERS: [(&str, &str); 3] = [("system", "n1"), ("personal", "n2"), ("pydiods1", "n3")];
 
 #[derive(Debug)]
 enum SubjectServers {
@@ -31,8 +36,6 @@ pub(super) struct ScaleSubject {
     servers: SubjectServers,
     pub(super) side: Side,
     pub(super) users: Vec<BenchUser>,
-    /// The number of Skep's Raft groups.
-    pub(super) groups: Option<usize>,
     /// Missing if the store's clock cannot be slowed.
     pub(super) preload: Option<Arc<Preload>>,
     /// The sizes of the files that are ready to be read.
@@ -42,38 +45,42 @@ pub(super) struct ScaleSubject {
 impl ScaleSubject {
     pub(super) async fn start(
         options: &RunOptions,
+        binary: &Path,
         store: ScaledStore,
         nodes: u16,
     ) -> Result<Self, Fault> {
         let (first_nodes, flags) = match store {
             ScaledStore::Skep(flags) => (nodes, flags),
             ScaledStore::GrownSkep => (3, &["--spread"][..]),
-            ScaledStore::MovedSkep => (3, &[][..]),
+            ScaledStore::BaseSkep => (3, &[][..]),
             ScaledStore::Rival(rival) => return Self::start_rival(options, rival, nodes).await,
         };
         let preload = Some(Preload::build(&options.dir, None).await?);
         let name = format!("{nodes} nodes,");
         let cluster = BenchCluster::start_preloaded(
-            options.binary()?,
+            binary,
             &name,
             &options.dir,
             first_nodes.into(),
             flags,
             preload.clone(),
         );
-        let Office { mut cluster, users } = Office::open(cluster.await?).await?;
-        for _node in first_nodes..nodes {
-            cluster.add_node().await?;
-        }
-        if matches!(store, ScaledStore::MovedSkep) {
-            cluster.command(&["datasource", "spread", "personal", "--yes"]).await?;
+        let cluster = cluster.await?;
+        if first_nodes > 3 {
+            // The homes are divided equally only if all parts are open.
             cluster.wait_calm().await?;
-            cluster.command(&["datasource", "spread-homes", "personal", "--yes"]).await?;
         }
-        let groups = cluster.wait_calm().await?["groups"].as_array().map(Vec::len);
+        if matches!(store, ScaledStore::BaseSkep) {
+            for (group, node) in BASE_LEADERS {
+                cluster.command(&["raft", "set-leader", group, node]).await?;
+            }
+        }
+        let Office { mut cluster, users } = Office::open(cluster).await?;
+        cluster.grow_to(nodes.into()).await?;
+        cluster.wait_calm().await?;
         let side = cluster.side();
         let servers = SubjectServers::Skep(cluster);
-        Ok(Self { servers, side, users, groups, preload, prepared: BTreeSet::new() })
+        Ok(Self { servers, side, users, preload, prepared: BTreeSet::new() })
     }
 
     async fn start_rival(options: &RunOptions, rival: Rival, nodes: u16) -> Result<Self, Fault> {
@@ -97,11 +104,32 @@ impl ScaleSubject {
         }
         tokio::time::sleep(BUCKETS_KNOWN).await;
         let servers = SubjectServers::Rival { _running: cluster };
-        Ok(Self { servers, side, users, groups: None, preload, prepared: BTreeSet::new() })
+        Ok(Self { servers, side, users, preload, prepared: BTreeSet::new() })
     }
 
     pub(super) fn is_skep(&self) -> bool {
         matches!(self.servers, SubjectServers::Skep(_))
+    }
+
+    /// Returns Skep's status, or null for a rival.
+    pub(super) async fn status(&self) -> Result<Value, Fault> {
+        match &self.servers {
+            SubjectServers::Skep(cluster) => cluster.status().await,
+            SubjectServers::Rival { .. } => Ok(Value::Null),
+        }
+    }
+
+    /// Returns once the nodes' clocks run at this pace, if they can be slowed.
+    pub(super) async fn set_slowdown(&self, slowdown: u32) -> Result<(), Fault> {
+        self.preload.iter().try_for_each(|preload| preload.set_slowdown(slowdown))?;
+        tokio::time::sleep(PACE_NOTICE).await;
+        Ok(())
+    }
+
+    /// Returns the mean number of connections that a node has with its peers, if they are counted.
+    pub(super) fn peer_connections(&self) -> Result<Option<f64>, Fault> {
+        let sockets = self.preload.as_deref().map(Preload::peer_sockets).transpose()?;
+        Ok(sockets.map(|sockets| as_f64(sockets) / super::load::count(self.side.pids.len())))
     }
 
     /// Fails if Skep's replicas have applied the load differently.

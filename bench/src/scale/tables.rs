@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use super::ScaleFigures;
-use super::catalog::{INDEX_AIM, LOADS, MOVED_AIM, RATE_AIMS, SEND_AIMS, SHAPES};
-use super::load::{COUNTS, LoadPair, LoadRates, SENDS, mean};
+use super::busy::BusyGroups;
+use super::catalog::{COUNT_AIMS, INDEX_AIM, LOADS, RATE_AIMS, SHAPES, SPREAD_AIMS, TWINS_AIM};
+use super::load::{COUNTS, LoadPair, LoadRates, SENDS, count, mean};
 use crate::row::Unit;
 use crate::study::{RatioPlot, Study, StudyTable, verdict};
 use crate::table::{amount, thousands};
@@ -15,7 +16,7 @@ use crate::workload::as_f64;
 pub(super) const NAME: &str = "Scaling";
 
 pub(super) fn study(figures: &ScaleFigures, failures: Vec<String>) -> Study {
-    let tables = [aims, rates, uses, counts, idle, footprint, origins];
+    let tables = [aims, rates, uses, counts, layouts, costs, idle, footprint, origins];
     Study {
         name: NAME,
         tables: tables.iter().map(|table| table(figures)).collect(),
@@ -40,18 +41,34 @@ fn plot(figures: &ScaleFigures) -> RatioPlot {
     }
 }
 
-/// Returns a line for each measured row, in the order of the catalogue.
-fn lines(figures: &ScaleFigures, cells: impl Fn(&LoadPair) -> Vec<String>) -> Vec<Vec<String>> {
-    let line = |row: String| {
-        let cells = cells(figures.loads.get(&row)?);
-        cells.iter().any(|cell| !cell.is_empty()).then(|| [vec![row], cells].concat())
-    };
-    super::row_names(true).into_iter().filter_map(line).collect()
+/// Returns the measured rows in the order of the catalogue, each with those of `--before`.
+fn in_order<T>(measured: &BTreeMap<String, T>) -> Vec<(&String, &T)> {
+    let names = super::row_names(true);
+    let mut rows: Vec<_> = measured.iter().collect();
+    rows.sort_by_key(|(row, _)| {
+        names.iter().position(|it| row.split(' ').next() == Some(it.as_str()))
+    });
+    rows
 }
 
-/// Shows a figure of the three nodes, and then that of the row's cluster.
+/// Returns a line for each measured load that has a figure.
+fn lines(figures: &ScaleFigures, cells: impl Fn(&LoadPair) -> Vec<String>) -> Vec<Vec<String>> {
+    let lines = in_order(&figures.loads).into_iter().filter_map(|(row, pair)| {
+        let cells = cells(pair);
+        cells.iter().any(|cell| !cell.is_empty()).then(|| [vec![row.clone()], cells].concat())
+    });
+    lines.collect()
+}
+
+/// Shows a figure of the base, and then that of the row's cluster.
 fn both(pair: &LoadPair, figure: impl Fn(&LoadRates) -> String) -> String {
     format!("{} → {}", figure(&pair.base), figure(&pair.scaled))
+}
+
+/// Like [`both`], but empty unless both clusters have the figure.
+fn both_if_known(pair: &LoadPair, figure: impl Fn(&LoadRates) -> Option<String>) -> String {
+    let figures = figure(&pair.base).zip(figure(&pair.scaled));
+    figures.map(|(base, scaled)| format!("{base} → {scaled}")).unwrap_or_default()
 }
 
 fn percent(part: f64) -> String {
@@ -76,14 +93,20 @@ fn aims(figures: &ScaleFigures) -> StudyTable {
         let gain = figures.loads.get(row).map(LoadPair::gain);
         lines.extend(gain.map(|gain| at_least(format!("{row}: rate"), gain, aim)));
     }
-    let gains = [MOVED_AIM.row, MOVED_AIM.base].map(|row| figures.loads.get(row));
-    if let [Some(moved), Some(base)] = gains {
-        let what = format!("{}: part of 12n's rate", MOVED_AIM.row);
-        lines.push(at_least(what, moved.gain() / base.gain(), MOVED_AIM.share));
+    let (row, aim) = TWINS_AIM;
+    if let Some(gain) = figures.loads.get(row).map(LoadPair::gain) {
+        let difference = 100.0 * (gain.max(gain.recip()) - 1.0);
+        lines.push(at_most(format!("{row}: % of difference"), difference, aim));
     }
-    for (row, aim) in SEND_AIMS {
-        let sends = figures.loads.get(row).and_then(|pair| pair.scaled.counts.get(SENDS));
-        lines.extend(sends.map(|sends| at_most(format!("{row}: sends per request"), *sends, aim)));
+    for (row, aim) in SPREAD_AIMS {
+        if let Some(busy) = figures.loads.get(row).and_then(|pair| pair.scaled.busy.as_ref()) {
+            let spread = count(busy.replicas_most - busy.replicas_least);
+            lines.push(at_most(format!("{row}: spread of busy replicas"), spread, aim));
+        }
+    }
+    for (row, name, aim) in COUNT_AIMS {
+        let found = figures.loads.get(row).and_then(|pair| pair.scaled.counts.get(name));
+        lines.extend(found.map(|found| at_most(format!("{row}: {name} per request"), *found, aim)));
     }
     let (row, aim) = INDEX_AIM;
     if let Some(share) = figures.loads.get(row).and_then(|pair| pair.index_share) {
@@ -110,13 +133,22 @@ fn rates(figures: &ScaleFigures) -> StudyTable {
             format!("{least:.2} to {:.2}", gains.fold(0.0, f64::max)),
             both(pair, |found| thousands(mean(&found.rates))),
             both(pair, |found| format!("{:.1}", found.median_ms)),
+            both(pair, |found| thousands(found.cpu_micros())),
         ]
     };
     StudyTable {
         title: "Rates",
-        legend: "Three nodes → the row's cluster, by the slowed clock, on which each node has one \
-                 core.",
-        header: vec!["row", "ratio", "in single rounds", "requests per second", "median ms"],
+        legend: "The base → the row's cluster, by the slowed clock, on which each node has one \
+                 core. The base\nhas three nodes, except for `twins` and rows with ÷, where it is \
+                 an equal cluster. Processor\ntime is per request, and summed over the nodes.",
+        header: vec![
+            "row",
+            "ratio",
+            "in single rounds",
+            "requests per second",
+            "median ms",
+            "processor µs",
+        ],
         lines: lines(figures, cells),
     }
 }
@@ -143,8 +175,8 @@ fn uses(figures: &ScaleFigures) -> StudyTable {
 fn counts(figures: &ScaleFigures) -> StudyTable {
     let names = || [SENDS].into_iter().chain(COUNTS.map(|(name, _metrics)| name));
     let cell = |pair: &LoadPair, name: &str| {
-        let count = |found: &LoadRates| format!("{:.2}", found.counts.get(name).unwrap_or(&0.0));
-        if pair.scaled.counts.contains_key(name) { both(pair, count) } else { String::new() }
+        let shown = |found: &LoadRates| format!("{:.2}", found.counts.get(name).unwrap_or(&0.0));
+        if pair.scaled.counts.contains_key(name) { both(pair, shown) } else { String::new() }
     };
     StudyTable {
         title: "Counts per request",
@@ -153,6 +185,55 @@ fn counts(figures: &ScaleFigures) -> StudyTable {
                  and downloads that are audited.",
         header: ["row"].into_iter().chain(names()).collect(),
         lines: lines(figures, |pair| names().map(|name| cell(pair, name)).collect()),
+    }
+}
+
+fn layouts(figures: &ScaleFigures) -> StudyTable {
+    let cells = |pair: &LoadPair| {
+        let busy = |cell: fn(&BusyGroups) -> String| {
+            both_if_known(pair, |found| found.busy.as_ref().map(cell))
+        };
+        vec![
+            busy(|it| it.groups.to_string()),
+            busy(|it| format!("{} to {}", it.replicas_least, it.replicas_most)),
+            busy(|it| it.leaders_most.to_string()),
+            busy(|it| it.changed.to_string()),
+            both_if_known(pair, |found| found.connections.map(thousands)),
+            both_if_known(pair, |found| found.memory_bytes.map(|it| (it >> 20).to_string())),
+        ]
+    };
+    StudyTable {
+        title: "Nodes under load",
+        legend: "The groups that the load writes to, their replicas on a node, the most that a \
+                 node leads, and those\nwhose leader or voters changed meanwhile. Then the mean \
+                 node's connections with peers, and the\nlargest node's memory without mapped \
+                 files.",
+        header: vec!["row", "busy groups", "replicas", "leaders", "changed", "connections", "MiB"],
+        lines: lines(figures, cells),
+    }
+}
+
+fn costs(figures: &ScaleFigures) -> StudyTable {
+    let lines = in_order(&figures.costs).into_iter().flat_map(|(row, costs)| {
+        costs.iter().map(move |cost| {
+            vec![
+                row.clone(),
+                cost.unit.clone(),
+                thousands(cost.work.cpu_micros),
+                format!("{:.1}", cost.work.calls),
+                format!("{:.1}", cost.work.sends),
+                thousands(cost.connections),
+                (cost.memory_bytes >> 20).to_string(),
+            ]
+        })
+    });
+    StudyTable {
+        title: "Costs",
+        legend: "What an idle second costs the mean node, and what a request that shares no batch \
+                 costs all nodes\ntogether. Then the mean node's connections with peers, and the \
+                 largest node's memory.",
+        header: vec!["row", "unit", "processor µs", "calls", "sends", "connections", "MiB"],
+        lines: lines.collect(),
     }
 }
 
