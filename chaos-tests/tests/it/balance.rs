@@ -1,8 +1,9 @@
 //! Replicas and leaders spread over nodes that join, and leave a drained one. No request fails.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
@@ -40,14 +41,32 @@ async fn work_until(cluster: &ManualCluster, oracle: &mut Oracle, holds: impl Fn
     .await;
 }
 
-/// Grows a cluster with eight datasources to `nodes`, and then drains its second node.
-async fn grow_and_drain(nodes: u16, leading_max: usize) {
+/// Returns true if the groups other than the empty parts are level, and have different leaders.
+fn are_busy_groups_spread(status: &Value) -> bool {
+    let spare = ["personal.5", "personal.6", "personal.7", "personal.8"];
+    let groups = status["groups"].as_array().unwrap().iter();
+    let busy: Vec<_> = groups.filter(|it| !spare.iter().any(|name| it["name"] == *name)).collect();
+    let leaders: BTreeSet<_> = busy.iter().map(|group| group["leader"].as_u64()).collect();
+    check_level(&json!({"nodes": status["nodes"], "groups": busy})).is_ok()
+        && (busy.len(), leaders.len()) == (6, 6)
+}
+
+/// Grows a cluster to `nodes`, and then drains its second node. It has eight datasources, or else
+/// eight parts for the homes, of which half are empty.
+async fn grow_and_drain(nodes: u16, leading_max: usize, has_parts: bool) {
     let (mut cluster, mut oracle) = (ManualCluster::new(nodes).await, Oracle::default());
     cluster.configure(false);
     cluster.init(0).into_stdout().unwrap();
     cluster.start(0).await;
-    for number in 0..6 {
-        cluster.skep(0, &["datasource", "create", &format!("d{number}")]).into_stdout().unwrap();
+    if has_parts {
+        cluster.skep(0, &["datasource", "spread", "personal", "--yes"]).into_stdout().unwrap();
+        for login in ["ana", "ben", "cleo"] {
+            cluster.skep(0, &["user", "create", login]).into_stdout().unwrap();
+        }
+    } else {
+        for name in ["d0", "d1", "d2", "d3", "d4", "d5"] {
+            cluster.skep(0, &["datasource", "create", name]).into_stdout().unwrap();
+        }
     }
     for count in 2..=nodes {
         join(&mut cluster).await;
@@ -58,7 +77,7 @@ async fn grow_and_drain(nodes: u16, leading_max: usize) {
     work_until(&cluster, &mut oracle, |status| {
         let groups = status["groups"].as_array().unwrap();
         let led = |node: u16| groups.iter().filter(|group| group["leader"] == node).count();
-        (1..=nodes).all(|node| led(node) <= leading_max)
+        (1..=nodes).all(|node| led(node) <= leading_max) && (!has_parts || are_busy_groups_spread(status))
     })
     .await;
     cluster.skep(0, &["node", "drain", "2", "--yes"]).into_stdout().unwrap();
@@ -70,13 +89,13 @@ async fn grow_and_drain(nodes: u16, leading_max: usize) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn replicas_level_out_on_five_nodes_and_leave_a_drained_one() {
     if !is_short_run("replicas_level_out_on_five_nodes_and_leave_a_drained_one") {
-        grow_and_drain(5, 3).await;
+        grow_and_drain(5, 3, false).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn replicas_level_out_on_twelve_nodes_and_leave_a_drained_one() {
     if !is_short_run("replicas_level_out_on_twelve_nodes_and_leave_a_drained_one") {
-        grow_and_drain(12, 2).await;
+        grow_and_drain(12, 2, true).await;
     }
 }

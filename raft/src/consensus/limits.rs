@@ -275,6 +275,9 @@ pub const LEADER_SURVEY_LINGER: Duration = Duration::from_millis(100);
 /// The free space that a node needs to take over a replica, as a multiple of the replica's size.
 pub const MOVED_REPLICA_ROOM_FACTOR: u64 = 2;
 
+/// A part is busy if this multiple of its spaces reaches those of the fullest further part.
+pub const BUSY_PART_FACTOR: u64 = 4;
+
 /// The number of nodes for which leading the system group counts as leading one more group.
 pub const NODES_PER_SYSTEM_WEIGHT: usize = 5;
 

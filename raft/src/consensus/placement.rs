@@ -9,6 +9,7 @@ pub(crate) mod directory;
 pub(crate) mod first_voters;
 pub(crate) mod groups;
 mod leader_survey;
+pub(crate) mod load;
 pub(crate) mod membership;
 pub(crate) mod plan;
 pub(crate) mod reconciler;

@@ -441,6 +441,9 @@ pub(crate) const BACKFILL_BYTES_MAX: usize = 1 << 20;
 /// The number of parts of a spread datasource in a small cluster, which can later hand them to
 /// nodes that join.
 pub const PARTS_MIN: usize = 8;
+/// The number of nodes for which a spread datasource gets one part. More parts would only make
+/// their batches smaller.
+pub(crate) const NODES_PER_PART: usize = 4;
 /// The number of entries from which a part gets no new spaces.
 pub const PART_ENTRIES_FULL: u64 = 10_000_000;
 /// The maximum number of users who are examined to find out who has a right.

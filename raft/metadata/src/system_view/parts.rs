@@ -87,7 +87,7 @@ impl SystemView {
 
     /// Returns the number of parts that should be added to a datasource now.
     pub fn missing_parts(&self, datasource: DatasourceId) -> Result<usize, StateError> {
-        parts::missing(self.state(), datasource)
+        parts::missing(self.state(), self.level()?, datasource)
     }
 
     /// Returns true if a datasource lacks parts, or some of them wait for their voters.

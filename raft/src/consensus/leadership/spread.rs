@@ -4,7 +4,8 @@
 //! A group's leadership moves only to a node that leads at least two fewer groups than the current
 //! leader's node. Every move therefore makes the distribution more even, and moves cannot form a
 //! cycle. The system group counts towards a node's load, the more the larger the cluster is, but
-//! its leader is not moved.
+//! its leader is not moved. A [busy](crate::consensus::placement::load) group counts only the busy
+//! ones.
 //!
 //! If an operator prefers a node that is fit to lead, the group moves there and nowhere else.
 
@@ -18,6 +19,8 @@ use tokio::time::{Instant, timeout};
 use super::hand_over::{HandOver, Successor, hand_over};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
+use crate::consensus::placement::directory::Directory;
+use crate::consensus::placement::load::Load;
 use crate::handle::FIRST_DATASOURCE;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{ElectionReason, HandOverRequest, MemberLag, ReplicaStatus};
@@ -25,10 +28,22 @@ use crate::workers::WorkerName;
 
 /// A possible transfer of a group's leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct LeaderMove {
-    group: GroupId,
-    from: NodeId,
-    to: NodeId,
+pub(crate) struct LeaderMove {
+    pub(crate) group: GroupId,
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+    pub(crate) is_busy: bool,
+}
+
+/// The groups that each node leads.
+pub(crate) type Leading = BTreeMap<NodeId, Load>;
+
+impl LeaderMove {
+    /// Returns how many more groups the leader's node leads than its successor's.
+    fn gain(self, leading: &Leading) -> usize {
+        let load = |node: NodeId| leading.get(&node).map_or(0, |it| it.seen_by(self.is_busy));
+        load(self.from).saturating_sub(load(self.to))
+    }
 }
 
 /// The recent history of moves. A move is made only after it has been possible for a while, so that
@@ -45,12 +60,12 @@ pub(crate) struct LeaderSpread {
 
 impl LeaderSpread {
     /// Makes at most one move, given the status of every group's leader. Returns true if it did.
-    pub(crate) async fn step(&mut self, context: &Arc<Context>, leaders: &[ReplicaStatus]) -> bool {
+    pub(crate) async fn step(&mut self, context: &Arc<Context>, leaders: &[ReplicaStatus], directory: &Directory) -> bool {
         let worker = context.workers.get(WorkerName::Leaders);
         let now = Instant::now();
         self.moved_at.retain(|_, at| at.elapsed() < limits::LEADER_MOVE_PAUSE);
-        let mut possible = possible_moves(context, leaders);
-        let leading = weigh(context, leaders, &mut possible);
+        let mut possible = possible_moves(context, leaders, directory);
+        let leading = weigh(context, leaders, directory, &mut possible);
         self.possible_since = possible
             .into_iter()
             .map(|one| (one, self.possible_since.get(&one).copied().unwrap_or(now)))
@@ -73,7 +88,7 @@ impl LeaderSpread {
             return false;
         }
         self.moved_at.insert(chosen.group, now);
-        let LeaderMove { group, from, to } = chosen;
+        let LeaderMove { group, from, to, .. } = chosen;
         let has_moved = request(context, chosen).await == Some(true);
         if has_moved {
             tracing::info!(%group, %from, %to, "moved a leader");
@@ -86,8 +101,8 @@ impl LeaderSpread {
 }
 
 /// Lists the moves to voters that are active, responsive and up to date.
-fn possible_moves(context: &Context, leaders: &[ReplicaStatus]) -> Vec<LeaderMove> {
-    let (directory, offsets) = (context.directory(), context.clocks.offsets());
+fn possible_moves(context: &Context, leaders: &[ReplicaStatus], directory: &Directory) -> Vec<LeaderMove> {
+    let offsets = context.clocks.offsets();
     let may_lead = |node: NodeId| {
         directory.nodes.get(&node).is_some_and(|node| node.state == NodeState::Active)
             && (node == context.options.node || offsets.may_lead(node))
@@ -110,15 +125,20 @@ fn possible_moves(context: &Context, leaders: &[ReplicaStatus]) -> Vec<LeaderMov
         let wanted = preferred(context, group).filter(|node| fit.contains(node));
         let is_allowed = |to: &NodeId| wanted.map_or(group != GroupId::SYSTEM, |node| node == *to);
         let targets = fit.into_iter().filter(|to| *to != from && is_allowed(to));
-        moves.extend(targets.map(|to| LeaderMove { group, from, to }));
+        let is_busy = is_busy(directory, group);
+        moves.extend(targets.map(|to| LeaderMove { group, from, to, is_busy }));
     }
     moves
 }
 
-/// Names each node once per group that it leads. In a larger cluster, the groups that all users
+/// Counts the groups that each node leads. In a larger cluster, the groups that all users
 /// share count several times, and moves that would only shift that weight are dropped.
-fn weigh(context: &Context, leaders: &[ReplicaStatus], moves: &mut Vec<LeaderMove>) -> Vec<NodeId> {
-    let mut leading: Vec<NodeId> = leaders.iter().map(|leader| NodeId(leader.node)).collect();
+fn weigh(context: &Context, leaders: &[ReplicaStatus], directory: &Directory, moves: &mut Vec<LeaderMove>) -> Leading {
+    let mut leading = Leading::new();
+    for leader in leaders {
+        let is_busy = is_busy(directory, GroupId(leader.group));
+        leading.entry(NodeId(leader.node)).or_default().add(is_busy, 1);
+    }
     let leader_of = |group: GroupId| leaders.iter().find(|leader| leader.group == group.0);
     let nodes = leader_of(GroupId::SYSTEM).map_or(0, |system| system.nodes.len());
     let extra = nodes / limits::NODES_PER_SYSTEM_WEIGHT;
@@ -126,15 +146,18 @@ fn weigh(context: &Context, leaders: &[ReplicaStatus], moves: &mut Vec<LeaderMov
         return leading;
     }
     let common = GroupId::from(FIRST_DATASOURCE);
-    leading.extend(std::iter::repeat_n(context.options.node, extra));
-    leading.extend(leader_of(common).map(|leader| NodeId(leader.node)));
-    let load = |node: NodeId| leading.iter().filter(|leader| **leader == node).count();
+    leading.entry(context.options.node).or_default().add(true, extra);
+    if let Some(leader) = leader_of(common) {
+        leading.entry(NodeId(leader.node)).or_default().add(true, 1);
+    }
     moves.retain(|one| {
-        one.group != common
-            || load(one.from) > load(one.to) + 2
-            || preferred(context, common) == Some(one.to)
+        one.group != common || one.gain(&leading) > 2 || preferred(context, common) == Some(one.to)
     });
     leading
+}
+
+fn is_busy(directory: &Directory, group: GroupId) -> bool {
+    directory.groups.get(&group).is_none_or(|entry| entry.is_busy)
 }
 
 /// Returns true unless a node would soon hand a group back because of its network or its disk.
@@ -147,24 +170,17 @@ fn preferred(context: &Context, group: GroupId) -> Option<NodeId> {
     context.directory().groups.get(&group)?.preferred_leader
 }
 
-/// Returns the move that evens the load most. `leading` names a node once per group that it leads.
-fn best(moves: impl Iterator<Item = LeaderMove>, leading: &[NodeId]) -> Option<LeaderMove> {
-    let mut loads = BTreeMap::<NodeId, usize>::new();
-    for leader in leading {
-        *loads.entry(*leader).or_default() += 1;
-    }
-    let load = |node: NodeId| loads.get(&node).copied().unwrap_or(0);
-    let gain = |one: &LeaderMove| load(one.from).saturating_sub(load(one.to));
-    moves.filter(|one| gain(one) >= 2).max_by_key(gain)
+/// Returns the move that evens the load most. Busy groups come first.
+pub(crate) fn best(moves: impl Iterator<Item = LeaderMove>, leading: &Leading) -> Option<LeaderMove> {
+    moves.filter(|one| one.gain(leading) >= 2).max_by_key(|one| (one.is_busy, one.gain(leading)))
 }
 
 /// Counts the groups that [`best`] would move one after another.
-fn count_moves(mut moves: Vec<LeaderMove>, mut leading: Vec<NodeId>) -> usize {
+fn count_moves(mut moves: Vec<LeaderMove>, mut leading: Leading) -> usize {
     let mut count = 0;
-    while let Some(chosen) = best(moves.iter().copied(), &leading)
-        && let Some(leader) = leading.iter_mut().find(|leader| **leader == chosen.from)
-    {
-        *leader = chosen.to;
+    while let Some(chosen) = best(moves.iter().copied(), &leading) {
+        leading.entry(chosen.from).or_default().remove(chosen.is_busy);
+        leading.entry(chosen.to).or_default().add(chosen.is_busy, 1);
         moves.retain(|one| one.group != chosen.group);
         count += 1;
     }
@@ -172,7 +188,7 @@ fn count_moves(mut moves: Vec<LeaderMove>, mut leading: Vec<NodeId>) -> usize {
 }
 
 /// Asks the leader to hand over. Returns `None` if it does not answer.
-async fn request(context: &Context, LeaderMove { group, from, to }: LeaderMove) -> Option<bool> {
+async fn request(context: &Context, LeaderMove { group, from, to, .. }: LeaderMove) -> Option<bool> {
     if from == context.options.node {
         return Some(serve(context, group, to).await);
     }
@@ -207,9 +223,11 @@ mod tests {
             let mut leading = vec![NodeId(1); groups];
             let choose = |leading: &[NodeId]| {
                 let all = (0..).map(GroupId).zip(leading.to_vec()).flat_map(|(group, from)| {
-                    [1, 2, 3].map(|to| LeaderMove { group, from, to: NodeId(to) })
+                    [1, 2, 3].map(|to| LeaderMove { group, from, to: NodeId(to), is_busy: true })
                 });
-                best(all, leading)
+                let mut loads = Leading::new();
+                leading.iter().for_each(|node| loads.entry(*node).or_default().add(true, 1));
+                best(all, &loads)
             };
             for _ in 0..groups - groups.div_ceil(3) {
                 let chosen = choose(&leading).unwrap();

@@ -46,6 +46,8 @@ pub(crate) struct GroupEntry {
     pub(crate) avoided_voter: Option<NodeId>,
     /// The number of lost nodes that the group should survive.
     pub(crate) parity: u32,
+    /// True unless the reconciler has found the group [spare](super::load).
+    pub(crate) is_busy: bool,
 }
 
 /// A recovery in progress.
@@ -80,6 +82,7 @@ impl GroupEntry {
             preferred_leader: optional_node(record.preferred_leader),
             avoided_voter: optional_node(record.avoided_voter),
             parity: targets.parity(GroupId(record.id)),
+            is_busy: true,
             recovery: record.recovery.map(|recovery| RecoveryEntry {
                 from: RaftId(recovery.from),
                 to: RaftId(recovery.to),

@@ -10,6 +10,7 @@ use skep_metadata::wire::meta::v1::{MemberRole, NodeState};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 
 use super::directory::{GroupEntry, MemberEntry};
+use super::load::Load;
 use super::voter_count::voters_for_parity;
 
 /// A node as the reconciler sees it.
@@ -19,8 +20,8 @@ pub(crate) struct ObservedNode {
     pub(crate) state: NodeState,
     /// True if the node answered recently, so that it may be assigned a replica.
     pub(crate) alive: bool,
-    /// The number of datasources' groups that have a replica on the node and will keep it.
-    pub(crate) replicas: usize,
+    /// The datasources' groups that have a replica on the node and will keep it.
+    pub(crate) replicas: Load,
 }
 
 /// The observed state of a group, as opposed to its record.
@@ -61,13 +62,12 @@ impl ReconcileAction {
         entry: &GroupEntry,
         nodes: &mut BTreeMap<NodeId, ObservedNode>,
     ) {
-        let (node, change) = match self {
-            Self::Place(node, _) => (Some(node), 1),
-            Self::SetRole(raft, MemberRole::Leaving) => (entry.member(raft).map(|it| it.node), -1),
-            _ => return,
-        };
-        if let Some(node) = node.and_then(|node| nodes.get_mut(&node)) {
-            node.replicas = node.replicas.saturating_add_signed(change);
+        if let Self::Place(node, _) = self {
+            nodes.entry(node).and_modify(|node| node.replicas.add(entry.is_busy, 1));
+        } else if let Self::SetRole(raft, MemberRole::Leaving) = self
+            && let Some(member) = entry.member(raft)
+        {
+            nodes.entry(member.node).and_modify(|node| node.replicas.remove(entry.is_busy));
         }
     }
 }
@@ -188,7 +188,7 @@ fn choose_voters(
     // Only voters can lead, so place a datasource's voters on the nodes with the fewest replicas.
     // The count is halved and rounded down, so that a node with one replica ties with a node that
     // has none. The two datasources that every cluster starts with then get the same nodes.
-    let load = |node: NodeId| if group == GroupId::SYSTEM { 0 } else { nodes[&node].replicas / 2 };
+    let load = |node: NodeId| replicas_on(group, entry, &nodes[&node]) / 2;
     while chosen.len() < count {
         let candidates =
             active.iter().filter(|(id, node)| !chosen.contains(id) && may_join(id, node));
@@ -252,6 +252,11 @@ fn spread(
     }
 }
 
+/// Returns the number of a node's replicas that a group tries to avoid.
+fn replicas_on(group: GroupId, entry: &GroupEntry, node: &ObservedNode) -> usize {
+    if group == GroupId::SYSTEM { 0 } else { node.replicas.seen_by(entry.is_busy) }
+}
+
 /// Counts the chosen nodes in a node's zone.
 fn chosen_in_zone(
     chosen: &BTreeSet<NodeId>,
@@ -272,7 +277,7 @@ pub(super) fn surplus_voter(
 ) -> Option<NodeId> {
     chosen.iter().copied().max_by_key(|node| {
         let wishes = (Some(*node) == entry.avoided_voter, Some(*node) != entry.preferred_leader);
-        let replicas = if group == GroupId::SYSTEM { 0 } else { active[node].replicas };
+        let replicas = replicas_on(group, entry, active[node]);
         (chosen_in_zone(chosen, active, *node), wishes, replicas, *node)
     })
 }

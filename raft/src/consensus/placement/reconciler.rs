@@ -14,6 +14,7 @@ use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::time::Instant;
 
 use super::directory::{Directory, GroupEntry};
+use super::load::{BusyParts, Load};
 use super::plan::{ObservedGroup, ObservedNode, ReconcileAction, plan};
 use super::steps::{self, GroupStep, StepResult};
 use super::{balance, leader_survey, membership};
@@ -49,10 +50,11 @@ pub(crate) async fn run(context: Arc<Context>) {
         let term = leadership.borrow_and_update().term;
         let mut contacts = LastContact::default();
         let mut spread = LeaderSpread::default();
+        let mut busy = BusyParts::default();
         let mut changes = context.workers.get(WorkerName::Membership).queue_part(0);
         let mut moves = context.workers.get(WorkerName::Leaders).queue_part(0);
         loop {
-            if let Err(why) = round(&context, &mut contacts, &mut spread).await {
+            if let Err(why) = round(&context, &mut contacts, &mut spread, &mut busy).await {
                 tracing::debug!(%why, "the reconciler round failed; will retry");
                 context.workers.get(WorkerName::Membership).failed(why);
             }
@@ -83,8 +85,9 @@ async fn round(
     context: &Arc<Context>,
     contacts: &mut LastContact,
     spread: &mut LeaderSpread,
+    busy: &mut BusyParts,
 ) -> Result<(), String> {
-    let Some((directory, silent_limit)) = read_cluster(context).await? else { return Ok(()) };
+    let Some((directory, silent_limit)) = read_cluster(context, busy).await? else { return Ok(()) };
     let leaders = leader_survey::leaders(context, &directory).await;
     for (group, found) in &leaders {
         record_contacts(contacts, *group, &directory.groups[group], found);
@@ -114,7 +117,7 @@ async fn round(
         StepResult::Postponed => {}
         StepResult::Unchanged => {
             let leaders: Vec<ReplicaStatus> = leaders.into_values().collect();
-            if spread.step(context, &leaders).await {
+            if spread.step(context, &leaders, &directory).await {
                 contacts.stepped_at = Some(Instant::now());
             }
             if let Some(step) = last.first() {
@@ -184,12 +187,16 @@ async fn plan_moves(
 }
 
 /// Returns the current cluster map, and the time after which an unresponsive voter is replaced.
-async fn read_cluster(context: &Context) -> Result<Option<(Directory, Duration)>, String> {
+async fn read_cluster(context: &Context, busy: &mut BusyParts) -> Result<Option<(Directory, Duration)>, String> {
     let view = context
         .system(Instant::now() + limits::DEFAULT_DEADLINE)
         .await
         .map_err(|error| error.to_string())?;
-    let directory = Directory::read(&view).map_err(|error| error.to_string())?;
+    let mut directory = Directory::read(&view).map_err(|error| error.to_string())?;
+    let datasources = view.datasources().map_err(|error| error.to_string())?;
+    for group in busy.spare_groups(directory.level, &datasources) {
+        directory.groups.entry(group).and_modify(|entry| entry.is_busy = false);
+    }
     let silent_limit = match view.cluster().map_err(|error| error.to_string())? {
         Some(cluster) if cluster.silent_voter_seconds > 0 => {
             Duration::from_secs(cluster.silent_voter_seconds)
@@ -247,14 +254,17 @@ async fn observe_nodes(
         let at = contacts.at.get(&(GroupId::SYSTEM, member.raft));
         node == context.options.node || at.is_some_and(|at| at.elapsed() <= limits::ALIVE_WITHIN)
     };
+    let mut loads = BTreeMap::<NodeId, Load>::new();
+    for (_, entry) in directory.groups.iter().filter(|(group, _)| **group != GroupId::SYSTEM) {
+        for member in entry.members.iter().filter(|member| member.role != MemberRole::Leaving) {
+            loads.entry(member.node).or_default().add(entry.is_busy, 1);
+        }
+    }
     directory
         .nodes
         .iter()
         .map(|(id, node)| {
-            let datasources =
-                directory.groups.iter().filter(|(group, _)| **group != GroupId::SYSTEM);
-            let placed = datasources.filter_map(|(_, entry)| entry.on(*id));
-            let replicas = placed.filter(|member| member.role != MemberRole::Leaving).count();
+            let replicas = loads.get(id).copied().unwrap_or_default();
             (
                 *id,
                 ObservedNode {

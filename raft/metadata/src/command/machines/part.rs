@@ -109,7 +109,7 @@ fn add(transaction: &mut Transaction<'_>, command: &AddParts) -> Result<(), Stop
     // The name of a datasource cannot contain a dot, so only parts have these names.
     let name_of = |number: u64| format!("{}.{number}", whole.name);
     let mut number = 2;
-    for _ in 0..parts::missing(transaction.state(), key.datasource)? {
+    for _ in 0..parts::missing(transaction.state(), transaction.level(), key.datasource)? {
         while transaction.get(&by_name(name_of(number)))?.is_some() {
             number += 1;
         }

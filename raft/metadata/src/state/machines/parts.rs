@@ -7,6 +7,7 @@
 use skep_placement::ids::{DatasourceId, EntryId};
 
 use crate::keys::{DatasourceKey, GroupKey, NodeKey, WorkspaceByRootKey, WorkspaceKey};
+use crate::level::Level;
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{DatasourceRecord, NodeState, WorkspaceRecord, WorkspaceRoot};
@@ -78,16 +79,17 @@ pub(crate) fn has_homes(state: &dyn ReadState, whole: DatasourceId) -> Result<bo
 }
 
 /// Returns the number of parts that should be added to a datasource now.
-pub(crate) fn missing(state: &dyn ReadState, whole: DatasourceId) -> Result<usize, StateError> {
+pub(crate) fn missing(state: &dyn ReadState, level: Level, whole: DatasourceId) -> Result<usize, StateError> {
     let parts = matching(state, |part| part.is_spread && part.whole() == whole)?;
     if parts.is_empty() {
         return Ok(0);
     }
-    let mut nodes = 0;
+    let mut nodes = 0_usize;
     for row in read::rows::<NodeKey>(state, &[], Direction::Forward) {
         nodes += usize::from(row?.1.state() == NodeState::Active);
     }
-    let mut missing = nodes.max(limits::PARTS_MIN).saturating_sub(parts.len());
+    let wanted = if level >= Level::FIVE { nodes.div_ceil(limits::NODES_PER_PART) } else { nodes };
+    let mut missing = wanted.max(limits::PARTS_MIN).saturating_sub(parts.len());
     // Users often arrive all at once. For buckets, one empty part in reserve is enough.
     if !has_homes(state, whole)? {
         missing = missing.min(usize::from(parts.iter().all(|part| part.spaces > 0)));

@@ -95,6 +95,26 @@ fn a_new_cluster_has_the_level_of_its_founder_and_refuses_older_nodes() {
 }
 
 #[test]
+fn a_spread_datasource_gets_one_part_for_four_nodes_from_level_five_on() {
+    use skep_metadata::wire::meta::v1::{AddParts, SpreadDatasource, part_command};
+    for (level, nodes, parts) in [(4, 12, 12), (5, 12, 8), (5, 33, 9), (5, 48, 12)] {
+        let mut group = made();
+        for token in 1..nodes {
+            add_node(&mut group, token);
+        }
+        group.batch(batch_at(Level(level)).proposals);
+        let spread = part_command::What::Spread(SpreadDatasource { datasource: 2, spaces: 1 });
+        let add = part_command::What::Add(AddParts { datasource: 2, bootstrap_node: 1 });
+        for what in [spread, add] {
+            cluster(&mut group, what.into()).unwrap();
+        }
+        let records = group.view().datasources().unwrap();
+        assert_eq!(records.iter().filter(|part| part.is_spread).count(), parts, "{nodes} nodes");
+        assert!(records.iter().all(|part| group.view().missing_parts(part.whole()).unwrap() == 0));
+    }
+}
+
+#[test]
 fn a_datasource_rises_with_any_command_and_never_falls() {
     let mut group = Group::datasource();
     let levels = [Level::ONE, Level::TWO, Level::ONE].map(|known| {

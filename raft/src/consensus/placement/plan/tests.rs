@@ -1,6 +1,7 @@
 //! Runs plans to completion, and checks where the replicas end up.
 
 mod balancing;
+mod growth;
 
 use super::*;
 use crate::consensus::placement::directory::RecoveryEntry;
@@ -13,7 +14,7 @@ fn nodes(zones: &[&str]) -> BTreeMap<NodeId, ObservedNode> {
         zone: (*zone).to_owned(),
         state: NodeState::Active,
         alive: true,
-        replicas: 0,
+        replicas: Load::default(),
     };
     (1..).map(NodeId).zip(zones.iter().map(seen)).collect()
 }
@@ -77,6 +78,7 @@ fn begun() -> GroupEntry {
         preferred_leader: None,
         avoided_voter: None,
         parity: 0,
+        is_busy: true,
     }
 }
 
@@ -275,7 +277,7 @@ fn an_only_voter_stays_until_another_votes() {
 #[test]
 fn a_further_datasource_goes_to_the_nodes_with_fewer_replicas() {
     let (mut entry, mut five) = (begun(), nodes(&["a"; 5]));
-    five.values_mut().take(3).for_each(|node| node.replicas = 2);
+    five.values_mut().take(3).for_each(|node| node.replicas.add(true, 2));
     settle(DATA, &mut entry, &five, &BTreeSet::new());
     assert_eq!(on(&entry, MemberRole::Voter), [1, 4, 5]);
 }

@@ -3,16 +3,19 @@
 use super::*;
 use crate::consensus::placement::balance::moves;
 
-type Groups = BTreeMap<GroupId, GroupEntry>;
-type Nodes = BTreeMap<NodeId, ObservedNode>;
+pub(super) type Groups = BTreeMap<GroupId, GroupEntry>;
+pub(super) type Nodes = BTreeMap<NodeId, ObservedNode>;
 
-fn recount(groups: &Groups, nodes: &mut Nodes) {
+pub(super) fn recount(groups: &Groups, nodes: &mut Nodes) {
     for (id, node) in nodes {
-        node.replicas = groups.values().filter(|entry| entry.on(*id).is_some()).count();
+        node.replicas = Load::default();
+        for entry in groups.values().filter(|entry| entry.on(*id).is_some()) {
+            node.replicas.add(entry.is_busy, 1);
+        }
     }
 }
 
-fn add_voter(entry: &mut GroupEntry, node: NodeId) -> RaftId {
+pub(super) fn add_voter(entry: &mut GroupEntry, node: NodeId) -> RaftId {
     let raft = RaftId(entry.members.iter().map(|member| member.raft.0).max().unwrap() + 1);
     entry.members.push(MemberEntry { raft, node, role: MemberRole::Voter });
     raft
@@ -39,7 +42,7 @@ fn level_out(groups: &mut Groups, nodes: &mut Nodes) -> usize {
     panic!("the moves never end: {groups:?}");
 }
 
-fn on_three_nodes(count: u64, parity: u32) -> Groups {
+pub(super) fn on_three_nodes(count: u64, parity: u32) -> Groups {
     let mut groups: Groups =
         (1..=count).map(|id| (GroupId(id), GroupEntry { parity, ..begun() })).collect();
     assert_eq!(level_out(&mut groups, &mut nodes(&["a"; 3])), 0);
@@ -47,7 +50,7 @@ fn on_three_nodes(count: u64, parity: u32) -> Groups {
 }
 
 fn difference<'a>(nodes: impl Iterator<Item = &'a ObservedNode>) -> usize {
-    let counts: BTreeSet<usize> = nodes.map(|node| node.replicas).collect();
+    let counts: BTreeSet<usize> = nodes.map(|node| node.replicas.all).collect();
     counts.last().unwrap() - counts.first().unwrap()
 }
 
@@ -60,7 +63,7 @@ fn replicas_level_out_after_growth_and_after_a_drain() {
             assert!(difference(nodes.values()) <= 1, "{nodes:?}");
             nodes.get_mut(&NodeId(1)).unwrap().state = NodeState::Draining;
             level_out(&mut groups, &mut nodes);
-            assert_eq!(nodes[&NodeId(1)].replicas, 0);
+            assert_eq!(nodes[&NodeId(1)].replicas.all, 0);
             assert!(difference(nodes.values().skip(1)) <= 1, "{nodes:?}");
             let wanted = voters_for_parity(DATA, size - 1, parity);
             assert!(groups.values().all(|entry| entry.members.len() == wanted));
@@ -95,7 +98,7 @@ fn moves_respect_the_wishes_of_an_operator() {
         (entry.preferred_leader, entry.avoided_voter) = (Some(NodeId(3)), Some(NodeId(4)));
     }
     level_out(&mut groups, &mut nodes);
-    assert_eq!([3, 4, 5].map(|id| nodes[&NodeId(id)].replicas), [8, 0, 5]);
+    assert_eq!([3, 4, 5].map(|id| nodes[&NodeId(id)].replicas.all), [8, 0, 5]);
 }
 
 #[test]
