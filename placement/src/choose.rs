@@ -219,6 +219,27 @@ impl WritePlan {
         (plan, decisions)
     }
 
+    /// Like [`Self::begin`], but needs no preference list, whose cost grows with the cluster.
+    /// Returns `None` unless every shard goes to its home, as it then would with any list. Call
+    /// [`Self::add_substitutes`] before the first [`Event::Failed`].
+    pub fn begin_at_home(
+        request: &PlacementRequest<'_>,
+        instance: InstanceId,
+    ) -> Option<(Self, Vec<WriteDecision>)> {
+        let (plan, decisions) =
+            Self::begin(&PlacementRequest { preference: &[], ..*request }, instance);
+        let home = request.group.acting.get(..usize::from(plan.wanted.total()))?;
+        let is_at_home = plan.spread == Spread::of(request.scheme)
+            && plan.shards.iter().map(|shard| &shard.device).eq(home)
+            && !home.iter().any(|device| request.failures.contains_key(device));
+        is_at_home.then_some((plan, decisions))
+    }
+
+    /// Gives a plan from [`Self::begin_at_home`] the same request again, with its preference list.
+    pub fn add_substitutes(&mut self, request: &PlacementRequest<'_>) {
+        self.candidates = Candidates::new(request);
+    }
+
     /// Handles an event. `fresh` must return an unused instance id, and is called only for a
     /// [`WriteDecision::Restart`].
     pub fn handle(

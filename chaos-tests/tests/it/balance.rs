@@ -77,7 +77,8 @@ async fn grow_and_drain(nodes: u16, leading_max: usize, has_parts: bool) {
     work_until(&cluster, &mut oracle, |status| {
         let groups = status["groups"].as_array().unwrap();
         let led = |node: u16| groups.iter().filter(|group| group["leader"] == node).count();
-        (1..=nodes).all(|node| led(node) <= leading_max) && (!has_parts || are_busy_groups_spread(status))
+        (1..=nodes).all(|node| led(node) <= leading_max)
+            && (!has_parts || are_busy_groups_spread(status))
     })
     .await;
     cluster.skep(0, &["node", "drain", "2", "--yes"]).into_stdout().unwrap();

@@ -5,7 +5,9 @@ use std::sync::LazyLock;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::sample::select;
 use skep_placement::assessment::{Assessment, assess};
+use skep_placement::choose::DeviceFailure::{Down, Full, Slow};
 use skep_placement::choose::{DeviceFailure, Event, PlacementRequest, WritePlan};
 use skep_placement::cluster_view::{Device, DeviceState};
 use skep_placement::ids::{DeviceId, InstanceId, PgId};
@@ -73,13 +75,38 @@ fn repaired(pool: &Pool, mut record: ChunkRecord, full: &[DeviceId]) -> ChunkRec
 
 proptest! {
     #[test]
+    fn a_write_that_begins_at_home_decides_as_one_that_ranks_all_devices(
+        failed in vec((1..=12_u64, select(&[Down, Full, Slow][..])), 0..8),
+        known in 0..3_usize,
+        length in prop_oneof![Just(5_000), Just(LARGE)],
+    ) {
+        let (before, during) = failed.split_at(known.min(failed.len()));
+        let failures = before.iter().map(|(id, failure)| (DeviceId(*id), *failure)).collect();
+        with_request(&RACKS, length, &failures, |request| {
+            let first = InstanceId::default();
+            let (mut ranked, sends) = WritePlan::begin(request, first);
+            let home = RACKS.groups[0].home(Code::for_chunk(request.scheme.profile, length));
+            let begun = WritePlan::begin_at_home(request, first);
+            assert_eq!(begun.is_none(), home.iter().any(|device| failures.contains_key(device)));
+            let Some((mut plan, sends_home)) = begun else { return };
+            assert_eq!(sends_home, sends);
+            plan.add_substitutes(request);
+            for (counter, (id, failure)) in (1..).zip(during) {
+                let event = Event::Failed { device: DeviceId(*id), failure: *failure };
+                let mut fresh = || InstanceId { counter, ..first };
+                assert_eq!(plan.handle(event, &mut fresh), ranked.handle(event, &mut fresh));
+            }
+        });
+    }
+
+    #[test]
     fn writes_survive_a_zone_whichever_devices_fail(
         failed in vec(1..=12_u64, 0..8),
         known in 0..8_usize,
         length in prop_oneof![Just(5_000), Just(LARGE)],
     ) {
         let (before, during) = failed.split_at(known.min(failed.len()));
-        let failure = DeviceFailure::Down;
+        let failure = Down;
         let failures = before.iter().map(|id| (DeviceId(*id), failure)).collect();
         let first = InstanceId::default();
         let mut plan = with_request(&RACKS, length, &failures, |it| WritePlan::begin(it, first).0);
@@ -100,7 +127,7 @@ proptest! {
 
 #[test]
 fn the_limit_never_refuses_a_write() {
-    let others = (1..=12).filter(|id| id % 3 != 0).map(|id| (DeviceId(id), DeviceFailure::Full));
+    let others = (1..=12).filter(|id| id % 3 != 0).map(|id| (DeviceId(id), Full));
     let begin = |request: &PlacementRequest<'_>| WritePlan::begin(request, InstanceId::default());
     let placed = with_request(&RACKS, LARGE, &others.collect(), begin).0.placed();
     assert_eq!((placed.code, placed.devices.len()), (Code::new(1, 3).unwrap(), 4));

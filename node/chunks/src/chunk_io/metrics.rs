@@ -16,6 +16,8 @@ pub const HEDGED_READS: &str = "skep_hedged_chunk_reads_total";
 pub const CHUNKS_STORED: &str = "skep_chunks_stored_total";
 /// Chunks stored in a smaller erasure code than the profile's.
 pub const CHUNKS_SHRUNK: &str = "skep_chunks_shrunk_total";
+/// Chunk writes that ranked all devices, because one of their set could not be used.
+pub const CHUNK_RANKINGS: &str = "skep_chunk_rankings_total";
 /// Chunks that this node has repaired, moved or re-encoded.
 pub const CHUNKS_REPAIRED: &str = "skep_chunks_repaired_total";
 /// Plaintext bytes of stored chunks.
@@ -49,6 +51,10 @@ pub fn describe() {
         "chunks repaired, moved or re-encoded by this node"
     );
     metrics::describe_counter!(CHUNKS_STORED, "chunks written to devices by this node");
+    metrics::describe_counter!(
+        CHUNK_RANKINGS,
+        "chunk writes that ranked all devices because one of their own was down, full or slow"
+    );
     metrics::describe_counter!(
         CHUNKS_SHRUNK,
         "chunks written with a smaller code because too few failure domains were available"

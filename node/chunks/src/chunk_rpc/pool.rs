@@ -13,12 +13,15 @@ use skep_placement::ids::NodeId;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout_at};
 
-/// The idle connections to one node that never expire. Further ones are its *surplus*.
+/// The idle connections to one node that never expire, if its share of the total allows them.
+/// Further ones are its *surplus*.
 const LASTING: usize = 32;
 /// The time after which an unused connection of the surplus is closed.
 const SURPLUS_KEPT_FOR: Duration = Duration::from_secs(30);
 /// The idle connections that the pools share equally. Each node then also accepts about as many.
 const IDLE_TOTAL_MAX: usize = 768;
+/// The share of one node in a cluster that is too large for that total.
+const SHARE_MIN: usize = 2;
 /// The handshakes with one node that run at a time.
 const DIALS_MAX: usize = 8;
 /// The wait after which a request dials out of turn, so that a queue never makes a node look dead.
@@ -57,6 +60,10 @@ impl<C> ConnectionPools<C> {
 
     pub(super) fn of(&self, node: NodeId) -> Arc<ConnectionPool<C>> {
         let mut pools = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if !pools.contains_key(&node) {
+            // A node that has left returns no connection, which would make its pool shrink.
+            pools.values().for_each(|pool| pool.idle().truncate(share(pools.len() + 1)));
+        }
         Arc::clone(pools.entry(node).or_insert_with(|| {
             let dials = Semaphore::new(DIALS_MAX);
             Arc::new(ConnectionPool {
@@ -74,10 +81,15 @@ impl<C> ConnectionPools<C> {
         let mut idle = pool.idle();
         idle.push_front(IdleConnection { connection, since: now });
         let recent = idle.partition_point(|it| now - it.since < SURPLUS_KEPT_FOR);
-        idle.truncate(recent.min(IDLE_TOTAL_MAX / nodes).max(LASTING));
+        idle.truncate(recent.max(LASTING).min(share(nodes)));
         drop(idle);
         pool.returned.notify_one();
     }
+}
+
+/// Returns the most idle connections that each of `pools` pools keeps.
+fn share(pools: usize) -> usize {
+    (IDLE_TOTAL_MAX / pools).max(SHARE_MIN)
 }
 
 impl<C> ConnectionPool<C> {
@@ -157,6 +169,20 @@ mod tests {
         assert_eq!(idle_after(200, now), 200);
         assert_eq!(idle_after(IDLE_TOTAL_MAX, now), IDLE_TOTAL_MAX / 2);
         assert_eq!(idle_after(1, now + SURPLUS_KEPT_FOR), LASTING);
+    }
+
+    #[test]
+    fn the_idle_connections_of_a_growing_cluster_stay_within_their_total() {
+        let pools = ConnectionPools::new();
+        let mut all = Vec::new();
+        for peers in 1..=400_usize {
+            let pool = pools.of(NodeId(peers as u64));
+            (0..2 * LASTING).for_each(|number| pools.keep(&pool, number, Instant::now()));
+            all.push(pool);
+            let idle: usize = all.iter().map(|pool| pool.idle().len()).sum();
+            assert!(idle <= IDLE_TOTAL_MAX.max(SHARE_MIN * peers), "{idle} to {peers} peers");
+            assert!(all.iter().all(|pool| pool.idle().len() >= SHARE_MIN));
+        }
     }
 
     #[tokio::test]

@@ -60,7 +60,12 @@ pub(crate) struct LeaderSpread {
 
 impl LeaderSpread {
     /// Makes at most one move, given the status of every group's leader. Returns true if it did.
-    pub(crate) async fn step(&mut self, context: &Arc<Context>, leaders: &[ReplicaStatus], directory: &Directory) -> bool {
+    pub(crate) async fn step(
+        &mut self,
+        context: &Arc<Context>,
+        leaders: &[ReplicaStatus],
+        directory: &Directory,
+    ) -> bool {
         let worker = context.workers.get(WorkerName::Leaders);
         let now = Instant::now();
         self.moved_at.retain(|_, at| at.elapsed() < limits::LEADER_MOVE_PAUSE);
@@ -101,7 +106,11 @@ impl LeaderSpread {
 }
 
 /// Lists the moves to voters that are active, responsive and up to date.
-fn possible_moves(context: &Context, leaders: &[ReplicaStatus], directory: &Directory) -> Vec<LeaderMove> {
+fn possible_moves(
+    context: &Context,
+    leaders: &[ReplicaStatus],
+    directory: &Directory,
+) -> Vec<LeaderMove> {
     let offsets = context.clocks.offsets();
     let may_lead = |node: NodeId| {
         directory.nodes.get(&node).is_some_and(|node| node.state == NodeState::Active)
@@ -133,7 +142,12 @@ fn possible_moves(context: &Context, leaders: &[ReplicaStatus], directory: &Dire
 
 /// Counts the groups that each node leads. In a larger cluster, the groups that all users
 /// share count several times, and moves that would only shift that weight are dropped.
-fn weigh(context: &Context, leaders: &[ReplicaStatus], directory: &Directory, moves: &mut Vec<LeaderMove>) -> Leading {
+fn weigh(
+    context: &Context,
+    leaders: &[ReplicaStatus],
+    directory: &Directory,
+    moves: &mut Vec<LeaderMove>,
+) -> Leading {
     let mut leading = Leading::new();
     for leader in leaders {
         let is_busy = is_busy(directory, GroupId(leader.group));
@@ -171,7 +185,10 @@ fn preferred(context: &Context, group: GroupId) -> Option<NodeId> {
 }
 
 /// Returns the move that evens the load most. Busy groups come first.
-pub(crate) fn best(moves: impl Iterator<Item = LeaderMove>, leading: &Leading) -> Option<LeaderMove> {
+pub(crate) fn best(
+    moves: impl Iterator<Item = LeaderMove>,
+    leading: &Leading,
+) -> Option<LeaderMove> {
     moves.filter(|one| one.gain(leading) >= 2).max_by_key(|one| (one.is_busy, one.gain(leading)))
 }
 
@@ -188,7 +205,10 @@ fn count_moves(mut moves: Vec<LeaderMove>, mut leading: Leading) -> usize {
 }
 
 /// Asks the leader to hand over. Returns `None` if it does not answer.
-async fn request(context: &Context, LeaderMove { group, from, to, .. }: LeaderMove) -> Option<bool> {
+async fn request(
+    context: &Context,
+    LeaderMove { group, from, to, .. }: LeaderMove,
+) -> Option<bool> {
     if from == context.options.node {
         return Some(serve(context, group, to).await);
     }

@@ -187,7 +187,10 @@ async fn plan_moves(
 }
 
 /// Returns the current cluster map, and the time after which an unresponsive voter is replaced.
-async fn read_cluster(context: &Context, busy: &mut BusyParts) -> Result<Option<(Directory, Duration)>, String> {
+async fn read_cluster(
+    context: &Context,
+    busy: &mut BusyParts,
+) -> Result<Option<(Directory, Duration)>, String> {
     let view = context
         .system(Instant::now() + limits::DEFAULT_DEADLINE)
         .await

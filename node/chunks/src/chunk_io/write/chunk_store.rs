@@ -5,7 +5,7 @@
 //! - Every shard is registered with an [`OwnedInstances`] before it is sent, and that owner is
 //!   returned with the chunk. Dropping the future or its result therefore deletes the shards.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use skep_placement::choose::{
 };
 use skep_placement::chunk::ChunkChecksum;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, InstanceId, PgId, Revision, Stamp};
-use skep_placement::placement_map::{PlacementGroup, preference_list};
+use skep_placement::placement_map::preference_list;
 use skep_placement::repair_plan::ChunkRecord;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
@@ -30,10 +30,10 @@ use super::encoded::{Encoded, InstanceHeader};
 use super::instance_ids::{NotRegistered, Registered};
 use super::owned_instances::{OwnedInstances, may_delete};
 use crate::chunk_io::limits::LINGER;
-use crate::chunk_io::metrics::{CHUNK_BYTES_STORED, CHUNKS_SHRUNK, CHUNKS_STORED};
+use crate::chunk_io::metrics::{CHUNK_BYTES_STORED, CHUNK_RANKINGS, CHUNKS_SHRUNK, CHUNKS_STORED};
 use crate::chunk_io::{ChunkIoContext, instance_record};
 use crate::chunk_rpc::TransportError;
-use crate::cluster_map::{ClusterMap, DatasourceMap, PoolMap, code_record};
+use crate::cluster_map::{ClusterMap, code_record};
 
 /// An error from storing a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -90,6 +90,8 @@ struct ChunkWrite {
     began: Stamp,
     plaintext: Plaintext,
     plan: WritePlan,
+    /// The failures known at the start, until the plan gets the ranking of all devices.
+    unranked: Option<BTreeMap<DeviceId, DeviceFailure>>,
     encoded: Encoded,
     /// Owns every shard sent so far.
     owner: OwnedInstances,
@@ -140,19 +142,12 @@ async fn store_once(
 ) -> Result<DurableChunk, StoreError> {
     let registered = shared.ids.registered().await?;
     let map = shared.maps.current();
-    let (ds, pg, group, pool) = locate(&map, datasource, &chunk)?;
     let failures = shared.health.failures();
-    let preference = preference_list(&map.view, pg, pool.scheme.profile.domain);
-    let request = PlacementRequest {
-        scheme: pool.scheme,
-        length: u64::try_from(plaintext.bytes.len()).expect("usize fits u64"),
-        degraded_to_devices: ds.degraded_to_devices,
-        group,
-        preference: &preference,
-        view: &map.view,
-        failures: &failures,
+    let (pg, request) = locate(&map, datasource, &chunk, &plaintext, &failures)?;
+    let ((plan, decisions), unranked) = match WritePlan::begin_at_home(&request, instance) {
+        Some(begun) => (begun, Some(failures)),
+        None => (ranked(pg, &request, |request| WritePlan::begin(request, instance)), None),
     };
-    let (plan, decisions) = WritePlan::begin(&request, instance);
     fail::fail_point!("chunk-before-send");
     let began = shared.horizons.start_stamp(datasource);
     let writing = InstanceHeader { datasource, chunk, instance, code: plan.code(), began, pg };
@@ -163,6 +158,7 @@ async fn store_once(
         chunk,
         began,
         plan,
+        unranked,
         encoded: Encoded::new(writing, plaintext.bytes.clone()).await,
         plaintext,
         owner: OwnedInstances::new(&shared),
@@ -179,15 +175,38 @@ async fn store_once(
     }
 }
 
+/// Returns the placement group of a chunk, and its request without a preference list.
 fn locate<'a>(
     map: &'a ClusterMap,
     datasource: DatasourceId,
     chunk: &ChunkId,
-) -> Result<(&'a DatasourceMap, PgId, &'a PlacementGroup, &'a PoolMap), StoreError> {
+    plaintext: &Plaintext,
+    failures: &'a BTreeMap<DeviceId, DeviceFailure>,
+) -> Result<(PgId, PlacementRequest<'a>), StoreError> {
     let ds = map.datasources.get(&datasource).ok_or(StoreError::UnknownDatasource(datasource))?;
     let (pg, group, pool) =
         map.place(ds.pool, chunk).ok_or(StoreError::UnknownDatasource(datasource))?;
-    Ok((ds, pg, group, pool))
+    let request = PlacementRequest {
+        scheme: pool.scheme,
+        length: u64::try_from(plaintext.bytes.len()).expect("usize fits u64"),
+        degraded_to_devices: ds.degraded_to_devices,
+        group,
+        preference: &[],
+        view: &map.view,
+        failures,
+    };
+    Ok((pg, request))
+}
+
+/// Calls `work` with a request whose preference list ranks all devices.
+fn ranked<T>(
+    pg: PgId,
+    request: &PlacementRequest<'_>,
+    work: impl FnOnce(&PlacementRequest<'_>) -> T,
+) -> T {
+    metrics::counter!(CHUNK_RANKINGS).increment(1);
+    let preference = preference_list(request.view, pg, request.scheme.profile.domain);
+    work(&PlacementRequest { preference: &preference, ..*request })
 }
 
 impl ChunkWrite {
@@ -296,29 +315,39 @@ impl ChunkWrite {
         delete_if_abandoned(&self.shared, &arrival, Some(self.plan.instance()));
         let ShardPutResult { instance, index, device, took, result } = arrival;
         self.waiting.retain(|waiting| *waiting != (index, device));
-        let shared = Arc::clone(&self.shared);
-        let mut fresh = || shared.ids.draw(self.registered);
         match result {
             Ok(()) => {
                 self.shared.health.note_latency(took);
-                self.plan.handle(Event::Durable { instance, index, device }, &mut fresh)
+                self.handle(Event::Durable { instance, index, device })
             }
             Err(error) => {
                 tracing::warn!(%device, %error, "a shard was not stored");
                 let failure =
                     self.shared.health.note(device, &error).unwrap_or(DeviceFailure::Down);
-                self.plan.handle(Event::Failed { device, failure }, &mut fresh)
+                self.handle(Event::Failed { device, failure })
             }
         }
     }
 
+    /// Passes an event to the plan. The first failure makes it need substitutes.
+    fn handle(&mut self, event: Event) -> Vec<WriteDecision> {
+        if matches!(event, Event::Failed { .. })
+            && let Some(failures) = self.unranked.take()
+        {
+            let (pg, request) =
+                locate(&self.map, self.datasource, &self.chunk, &self.plaintext, &failures)
+                    .expect("the same map located the chunk when the write began");
+            ranked(pg, &request, |request| self.plan.add_substitutes(request));
+        }
+        self.plan.handle(event, &mut || self.shared.ids.draw(self.registered))
+    }
+
     fn mark_slow(&mut self) -> Vec<WriteDecision> {
-        let shared = Arc::clone(&self.shared);
         let mut decisions = Vec::new();
         for (_, device) in std::mem::take(&mut self.waiting) {
-            shared.health.note_slow(device);
+            self.shared.health.note_slow(device);
             let event = Event::Failed { device, failure: DeviceFailure::Slow };
-            decisions.extend(self.plan.handle(event, &mut || shared.ids.draw(self.registered)));
+            decisions.extend(self.handle(event));
         }
         decisions
     }

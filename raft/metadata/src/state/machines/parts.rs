@@ -79,7 +79,11 @@ pub(crate) fn has_homes(state: &dyn ReadState, whole: DatasourceId) -> Result<bo
 }
 
 /// Returns the number of parts that should be added to a datasource now.
-pub(crate) fn missing(state: &dyn ReadState, level: Level, whole: DatasourceId) -> Result<usize, StateError> {
+pub(crate) fn missing(
+    state: &dyn ReadState,
+    level: Level,
+    whole: DatasourceId,
+) -> Result<usize, StateError> {
     let parts = matching(state, |part| part.is_spread && part.whole() == whole)?;
     if parts.is_empty() {
         return Ok(0);
