@@ -1,4 +1,4 @@
-//! Names the profile for `skep version`.
+//! Names the profile for `skep version`, and says whether the optimisation is profile-guided.
 
 use std::env::{self, VarError};
 use std::error::Error;
@@ -6,7 +6,9 @@ use std::path::Path;
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=build.rs");
-    println!("cargo::rustc-env=SKEP_PROFILE={}", profile()?);
+    let flags = env::var("CARGO_ENCODED_RUSTFLAGS").unwrap_or_default();
+    let guided = if flags.contains("profile-use") { " with PGO" } else { "" };
+    println!("cargo::rustc-env=SKEP_PROFILE={}{guided}", profile()?);
     Ok(())
 }
 

@@ -63,6 +63,10 @@ impl TransferTimes {
         output::progress(&format!("{}, with {round_trip:?}: {took:.2?}", self.name));
     }
 
+    fn ratio(&self) -> f64 {
+        self.near[self.near.len() / 2] / self.far[self.far.len() / 2]
+    }
+
     fn line(&self) -> Vec<String> {
         let rate = |rounds: &[f64]| f64::from(self.files) / rounds[rounds.len() / 2];
         let shown = |rate: f64| {
@@ -70,8 +74,8 @@ impl TransferTimes {
         };
         let near = rate(&self.near);
         let far = rate(&self.far);
-        let aim = format!("{RATIO_AIM}: {}", verdict(far / near >= RATIO_AIM));
-        vec![self.name.clone(), shown(near), shown(far), format!("{:.2}", far / near), aim]
+        let aim = format!("{RATIO_AIM}: {}", verdict(self.ratio() >= RATIO_AIM));
+        vec![self.name.clone(), shown(near), shown(far), format!("{:.2}", self.ratio()), aim]
     }
 }
 
@@ -98,7 +102,9 @@ pub(crate) async fn study(options: &RunOptions, names: &[String]) -> Result<Stud
         header: vec!["Work", "No delay", "50 ms", "Ratio", "Aim"],
         lines: times.iter().map(TransferTimes::line).collect(),
     };
-    let plot = RatioPlot { title: "", series: Vec::new(), groups: Vec::new() };
+    let groups = times.iter().map(|it| (it.name.clone(), vec![it.ratio()])).collect();
+    let title = "The rate with a round trip of 50 ms ÷ that without";
+    let plot = RatioPlot { title, series: Vec::new(), groups };
     Ok(Study { name: "Backup", tables: vec![table], plot, figures: json!(times), failures })
 }
 

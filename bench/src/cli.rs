@@ -7,6 +7,9 @@ use clap::{Args, Parser, Subcommand};
 use crate::fault::Fault;
 use crate::limit::LimitNodeOptions;
 
+/// The default number of rounds.
+pub(crate) const ROUNDS: u32 = 3;
+
 /// Benchmarks Skep against the limits of this machine.
 #[derive(Debug, Parser)]
 #[command(
@@ -51,7 +54,7 @@ pub struct RunOptions {
     #[arg(long, value_name = "S", default_value_t = 1.5, value_parser = positive)]
     pub seconds: f64,
     /// Number of rounds per row and measured system
-    #[arg(long, value_name = "N", default_value_t = 3)]
+    #[arg(long, value_name = "N", default_value_t = ROUNDS)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=100))]
     pub rounds: u32,
     /// Run all rows instead of the default selection
@@ -81,7 +84,7 @@ pub struct RunOptions {
     /// Print the results as JSON instead of tables
     #[arg(long)]
     pub json: bool,
-    /// Write RESULTS.md, RESULTS.json and the plots into this folder
+    /// Replace this run's part of RESULTS.md in this folder
     #[arg(long, value_name = "DIR")]
     pub results: Option<PathBuf>,
     /// Folder for cluster data, on the file system to measure

@@ -1,4 +1,4 @@
-//! The results of a run, as stored in `RESULTS.json`. A *row* is one workload on one kind of
+//! The results of a run, as `--json` prints them. A *row* is one workload on one kind of
 //! cluster, and a *side* is one of the systems that it is measured on.
 
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ pub const BASE: &str = "base";
 /// The results of a whole run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Results {
-    /// The commit that was measured.
+    /// The commit that was measured, and its kind of build.
     pub commit: String,
     /// The time of the run, in UTC.
     pub date: String,
@@ -29,6 +29,14 @@ pub struct Results {
     pub rounds: u32,
     /// The rows, in the order they ran.
     pub rows: Vec<RowResult>,
+}
+
+impl Results {
+    /// Names the commit, the time and the processor.
+    pub(crate) fn origin(&self) -> String {
+        let Self { commit, date, machine, .. } = self;
+        format!("{commit}, {date}, {} cores of {}", machine.cores, machine.cpu)
+    }
 }
 
 /// The result of one row.

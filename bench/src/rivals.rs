@@ -8,7 +8,7 @@ mod tables;
 use std::path::Path;
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::cli::RunOptions;
 use crate::cluster::BenchCluster;
@@ -24,7 +24,7 @@ pub(crate) use certificate::LoopbackCertificate;
 pub(crate) use cluster::{RivalCluster, RivalSetup};
 pub(crate) use stores::Rival;
 
-/// The end of a row's name if every hop that a store can encrypt has TLS.
+/// The end of a row's name if every hop is encrypted.
 const WITH_TLS: &str = "/tls";
 
 /// A row, and the multiple of the best rival's rate that Skep aims at.
@@ -32,22 +32,21 @@ const WITH_TLS: &str = "/tls";
 struct RivalAim {
     row: &'static str,
     title: &'static str,
-    /// It is `None` where Skep encrypts its own traffic, and some rivals do not.
     ratio: Option<f64>,
 }
 
 const AIMS: [RivalAim; 12] = [
-    RivalAim { row: "3n/put/4k/c64", title: "4 KiB PUT", ratio: Some(3.5) },
-    RivalAim { row: "3n/get/4k/c64", title: "4 KiB GET", ratio: Some(4.2) },
-    RivalAim { row: "3n/stat/c64", title: "stat", ratio: Some(1.5) },
+    RivalAim { row: "3n/put/4k/c64", title: "4 KiB PUT", ratio: Some(3.3) },
+    RivalAim { row: "3n/get/4k/c64", title: "4 KiB GET", ratio: Some(5.0) },
+    RivalAim { row: "3n/stat/c64", title: "stat", ratio: Some(1.7) },
     RivalAim { row: "3n/mixed/16k/c64", title: "mixed 16 KiB", ratio: Some(1.9) },
     RivalAim { row: "3n/get/1m/c16", title: "1 MiB GET", ratio: None },
     RivalAim { row: "3n/put/64m/c16", title: "64 MiB PUT", ratio: None },
-    RivalAim { row: "3n/get/64m/c16", title: "64 MiB GET", ratio: None },
+    RivalAim { row: "3n/get/64m/c16", title: "64 MiB GET", ratio: Some(0.95) },
     RivalAim { row: "3n/cold-get/64m/c16", title: "64 MiB GET, cold", ratio: None },
     RivalAim { row: "3n/get/1m/c16/tls", title: "1 MiB GET, TLS", ratio: Some(1.3) },
-    RivalAim { row: "3n/put/64m/c16/tls", title: "64 MiB PUT, TLS", ratio: Some(1.2) },
-    RivalAim { row: "3n/get/64m/c16/tls", title: "64 MiB GET, TLS", ratio: Some(1.0) },
+    RivalAim { row: "3n/put/64m/c16/tls", title: "64 MiB PUT, TLS", ratio: Some(1.3) },
+    RivalAim { row: "3n/get/64m/c16/tls", title: "64 MiB GET, TLS", ratio: Some(1.3) },
     RivalAim { row: "3n/cold-get/64m/c16/tls", title: "64 MiB GET, TLS, cold", ratio: Some(1.3) },
 ];
 
@@ -76,7 +75,7 @@ impl DuelRow {
 }
 
 /// One row, measured on Skep and on one rival in alternating rounds.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Duel {
     row: String,
     unit: Unit,
@@ -85,6 +84,8 @@ struct Duel {
     skep: Summary,
     skep_s3: Summary,
     theirs: Summary,
+    /// The commit, time and machine, since a run keeps the stored rows that it skips.
+    origin: String,
 }
 
 /// Returns the names of the study's rows.
@@ -92,7 +93,7 @@ pub(crate) fn row_names() -> Vec<String> {
     AIMS.iter().map(|aim| aim.row.to_owned()).collect()
 }
 
-/// Measures the named rows.
+/// Measures the named rows, and stores the results after each.
 pub(crate) async fn study(options: &RunOptions, names: &[String]) -> Result<Study, Fault> {
     let programs = options.rivals.as_deref().expect("it chooses this study");
     let mut rows: Vec<_> = names.iter().filter_map(|name| DuelRow::named(name)).collect();
@@ -101,7 +102,10 @@ pub(crate) async fn study(options: &RunOptions, names: &[String]) -> Result<Stud
         rows.retain(|row| !row.is_cold());
     }
     let certificate = Arc::new(LoopbackCertificate::create(&options.dir)?);
-    let (mut duels, mut versions, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+    let run = crate::run::describe(options)?;
+    let mut duels: Vec<Duel> = Study::stored_figures(tables::NAME, options).unwrap_or_default();
+    let mut versions = Vec::new();
+    let mut failures = Vec::new();
     for rival in Rival::ALL {
         versions.push(rival.version(programs).await?);
     }
@@ -120,10 +124,11 @@ pub(crate) async fn study(options: &RunOptions, names: &[String]) -> Result<Stud
                             DuelStage::start(options, rival, programs, tls).await?
                         }
                     };
-                    let found = duel(options, rival, row, &own.sides, &mut own.data).await?;
+                    let found = duel(options, rival, row, &mut own, run.origin()).await?;
                     own.skep.check_replicas().await?;
                     Ok::<_, Fault>((found, own))
                 };
+                duels.retain(|old| old.row != row.name || old.rival != rival);
                 match Box::pin(measured).await {
                     Ok((found, own)) => {
                         duels.push(found);
@@ -134,6 +139,7 @@ pub(crate) async fn study(options: &RunOptions, names: &[String]) -> Result<Stud
                         failures.push(format!("{title}: {fault}"));
                     }
                 }
+                tables::study(&duels, &versions, failures.clone()).store(&run, options)?;
             }
         }
     }
@@ -146,7 +152,7 @@ struct DuelStage {
     sides: [Side; 3],
     data: [PreparedData; 2],
     skep: BenchCluster,
-    _rival: RivalCluster,
+    rival: RivalCluster,
 }
 
 impl DuelStage {
@@ -163,7 +169,7 @@ impl DuelStage {
             ours.serve_tls(&certificate).await?;
         }
         let sides = [ours.side(), s3::side_of(&ours.side()).await?.0, theirs.side()?];
-        Ok(Self { sides, data: Default::default(), skep: ours, _rival: theirs })
+        Ok(Self { sides, data: Default::default(), skep: ours, rival: theirs })
     }
 }
 
@@ -171,8 +177,8 @@ async fn duel(
     options: &RunOptions,
     rival: Rival,
     DuelRow { name, row, .. }: &DuelRow,
-    sides: &[Side; 3],
-    data: &mut [PreparedData; 2],
+    DuelStage { sides, data, rival: cluster, .. }: &mut DuelStage,
+    origin: String,
 ) -> Result<Duel, Fault> {
     let mut rounds = [Vec::new(), Vec::new(), Vec::new()];
     for _round in 0..options.rounds {
@@ -188,11 +194,13 @@ async fn duel(
             }
         }
     }
-    let [Some(skep), Some(skep_s3), Some(theirs)] = rounds.map(|rounds| Summary::of(&rounds))
+    let [Some(skep), Some(skep_s3), Some(mut theirs)] = rounds.map(|rounds| Summary::of(&rounds))
     else {
         return Err(Fault::new("no round was measured"));
     };
-    Ok(Duel { row: name.clone(), unit: row.unit(), rival, skep, skep_s3, theirs })
+    // The memory is that of the largest node, which includes its proxy.
+    theirs.peak_resident_bytes += processes::peak_resident_bytes(&cluster.proxies);
+    Ok(Duel { row: name.clone(), unit: row.unit(), rival, skep, skep_s3, theirs, origin })
 }
 
 #[cfg(test)]

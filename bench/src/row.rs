@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub use catalog::{all, select};
 pub use work::{S3Work, TransferSize, Workload};
 
-/// Rows that are plotted together.
+/// Rows that share a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Family {
@@ -44,20 +44,6 @@ impl Family {
         Self::Mixed,
         Self::Node,
     ];
-
-    /// Returns the name used in file names.
-    pub fn word(self) -> &'static str {
-        match self {
-            Self::Large => "large",
-            Self::Put => "put",
-            Self::Get => "get",
-            Self::Parts => "parts",
-            Self::Tree => "tree",
-            Self::History => "history",
-            Self::Mixed => "mixed",
-            Self::Node => "node",
-        }
-    }
 
     /// Returns the heading of the family's table.
     pub fn title(self) -> &'static str {

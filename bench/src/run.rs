@@ -4,7 +4,7 @@ mod stage;
 pub(crate) mod studies;
 
 use std::collections::BTreeMap;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
@@ -89,13 +89,23 @@ pub(crate) fn describe(options: &RunOptions) -> Result<Results, Fault> {
     let date = OffsetDateTime::now_utc()
         .format(format_description!("[year]-[month]-[day] [hour]:[minute] UTC"));
     Ok(Results {
-        commit: options.commit.clone(),
+        commit: format!("{} ({})", options.commit, build_of(options)?),
         date: date.unwrap_or_default(),
         machine: Machine::detect(&options.dir)?,
         seconds: options.seconds,
         rounds: options.rounds,
         rows: Vec::new(),
     })
+}
+
+/// Returns the kind of build that the binary reports, such as `release with PGO`.
+fn build_of(options: &RunOptions) -> Result<String, Fault> {
+    let binary = options.binary()?;
+    let ran = Command::new(binary).arg("version").output();
+    let ran = ran.map_err(|error| Fault::io("start", binary.display(), error))?;
+    let text = String::from_utf8_lossy(&ran.stdout);
+    let build = text.lines().find_map(|line| line.strip_prefix("build: "));
+    Ok(build.unwrap_or("unknown build").to_owned())
 }
 
 async fn measure(options: &RunOptions, rows: &[Row]) -> Result<Vec<RowResult>, Fault> {

@@ -8,7 +8,7 @@ use super::requests::TimedKind;
 use super::{BinaryTimes, KindTimes, ROLES};
 use crate::study::{RatioPlot, Study, StudyTable, verdict};
 
-/// Builds the page. The last of the binaries is the one that is judged.
+/// Builds the tables. The last of the binaries is the one that is judged.
 pub(super) fn study(delay: Duration, kinds: &[TimedKind], binaries: &[BinaryTimes]) -> Study {
     let names: Vec<_> = binaries.iter().map(|binary| binary.name.as_str()).collect();
     let setting = StudyTable {
@@ -31,6 +31,7 @@ pub(super) fn study(delay: Duration, kinds: &[TimedKind], binaries: &[BinaryTime
         lines: Vec::new(),
     };
     let waits = |delayed: f64, undelayed: f64| (delayed - undelayed).max(0.0) / delay.as_secs_f64();
+    let mut groups = Vec::new();
     for (place, kind) in kinds.iter().enumerate() {
         let times = || binaries.iter().map(|binary| &binary.kinds[place]);
         let trips = |delayed: fn(&KindTimes) -> &[f64]| -> Vec<Vec<f64>> {
@@ -39,12 +40,18 @@ pub(super) fn study(delay: Duration, kinds: &[TimedKind], binaries: &[BinaryTime
         };
         let syncs: Vec<f64> = times().map(|it| waits(it.slow_syncs, it.undelayed[0])).collect();
         alone.lines.push([line(kind, &trips(|it| &it.alone), 0), vec![cell(&syncs)]].concat());
+        let at_leader = times().next_back().map(|it| waits(it.alone[0], it.undelayed[0]));
+        groups.push((kind.name.to_owned(), Vec::from_iter(at_leader)));
         overlapping.lines.push(line(kind, &trips(|it| &it.overlapping), 1));
     }
     Study {
         name: "Delay",
         tables: vec![setting, alone, overlapping],
-        plot: RatioPlot { title: "", series: Vec::new(), groups: Vec::new() },
+        plot: RatioPlot {
+            title: "Round trips of one client at the leader",
+            series: Vec::new(),
+            groups,
+        },
         figures: json!({"delay_seconds": delay.as_secs_f64(), "binaries": binaries}),
         failures: Vec::new(),
     }

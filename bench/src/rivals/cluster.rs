@@ -22,7 +22,7 @@ use crate::work_folder::cluster_folder;
 use crate::workload::s3::Uploader;
 
 pub(super) const NODES_MAX: u16 = 12;
-const PORTS: u16 = 2 * NODES_MAX;
+const PORTS: u16 = 3 * NODES_MAX;
 const START_MAX: Duration = Duration::from_secs(120);
 
 /// How a rival is to run.
@@ -30,7 +30,7 @@ const START_MAX: Duration = Duration::from_secs(120);
 pub(crate) struct RivalSetup {
     pub(crate) nodes: u16,
     pub(crate) preload: Option<Arc<Preload>>,
-    /// The certificate for every hop that the store can encrypt.
+    /// The certificate with which every hop is encrypted.
     pub(crate) tls: Option<Arc<LoopbackCertificate>>,
 }
 
@@ -41,6 +41,8 @@ pub(crate) struct RivalCluster {
     program: PathBuf,
     folder: TempDir,
     children: Vec<Child>,
+    /// The process ids of the children that are proxies.
+    pub(super) proxies: Vec<u32>,
     pub(super) nodes: u16,
     pub(super) preload: Option<Arc<Preload>>,
     pub(super) tls: Option<Arc<LoopbackCertificate>>,
@@ -72,6 +74,7 @@ impl RivalCluster {
             program,
             folder,
             children: Vec::new(),
+            proxies: Vec::new(),
             nodes,
             preload,
             tls,
@@ -113,7 +116,7 @@ impl RivalCluster {
 
     pub(crate) fn side(&self) -> Result<Side, Fault> {
         let name = self.rival.name();
-        let tls = self.tls.as_ref().filter(|_| self.rival.serves_tls());
+        let tls = self.tls.as_ref();
         let addresses = (0..self.nodes).map(|node| {
             let plain = Address::on_loopback(name, self.port + node)?;
             Ok::<_, Fault>(tls.map(|tls| tls.secured(&plain)).unwrap_or(plain))
@@ -156,6 +159,27 @@ impl RivalCluster {
         let environment = [environment, &preloaded].concat();
         self.children.push(child::start_with(&self.program, &words, &environment, &log)?);
         Ok(())
+    }
+
+    /// Starts nginx as Garage's manual describes it, to serve TLS on a node's port for S3. Returns
+    /// the port behind it, on which the node must listen. Without TLS, there is no proxy.
+    pub(super) fn spawn_proxy(&mut self, node: u16) -> Result<u16, Fault> {
+        let port = self.port + node;
+        let Some(tls) = &self.tls else { return Ok(port) };
+        let behind = port + 2 * NODES_MAX;
+        let text = include_str!("nginx.conf")
+            .replace("@FOLDER@", &self.create_folder(&format!("nginx-{node}"))?)
+            .replace("@PORT@", &port.to_string())
+            .replace("@GARAGE_PORT@", &behind.to_string())
+            .replace("@CERTIFICATE@", &tls.certificate_file())
+            .replace("@KEY@", &tls.key_file());
+        let config = self.write(&format!("nginx-{node}.conf"), &text)?;
+        let words = ["-e", "stderr", "-c", config.as_str()].map(str::to_owned);
+        let log = self.folder.path().join("log");
+        let proxy = child::start(&self.program.with_file_name("nginx"), &words, &log)?;
+        self.proxies.push(proxy.id());
+        self.children.push(proxy);
+        Ok(behind)
     }
 
     /// Runs a command with a configuration file until it succeeds, and returns its output.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::LoopbackCertificate;
@@ -11,7 +11,7 @@ use crate::child;
 use crate::fault::Fault;
 use crate::protocol::S3;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Rival {
     Minio,
     Seaweedfs,
@@ -44,11 +44,6 @@ impl Rival {
             Self::Seaweedfs => ["2 copies; 1 of names", "no", "no"],
             Self::Garage => ["3 copies", "no", "yes"],
         }
-    }
-
-    /// Returns true if the store itself can offer TLS to clients. Garage leaves that to a proxy.
-    pub(super) fn serves_tls(self) -> bool {
-        self != Self::Garage
     }
 
     /// Returns the version as the program states it.
@@ -151,10 +146,12 @@ async fn launch_garage(cluster: &mut RivalCluster) -> Result<(), Fault> {
     let S3 { access_key, secret_key, region, .. } = cluster.bucket.clone();
     let first = cluster.path("0.toml");
     for node in 0..cluster.nodes {
-        let (folder, api) = (cluster.path(&node.to_string()), cluster.port + node);
-        let rpc = format!("127.0.0.1:{}", api + NODES_MAX);
+        let folder = cluster.path(&node.to_string());
+        let api = cluster.spawn_proxy(node)?;
+        let rpc_port = cluster.port + node + NODES_MAX;
+        let rpc = format!("127.0.0.1:{rpc_port}");
         if let Some(preload) = &cluster.preload {
-            preload.add_peer(api + NODES_MAX)?;
+            preload.add_peer(rpc_port)?;
         }
         let text = format!(
             "metadata_dir = '{folder}/meta'\ndata_dir = '{folder}/data'\nreplication_factor = 3\n\

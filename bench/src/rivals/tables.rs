@@ -1,64 +1,67 @@
 //! Turns the rates of Skep and its rivals into ratios, and judges the aims.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde_json::json;
 
 use super::stores::Rival;
-use super::{AIMS, Duel};
+use super::{AIMS, Duel, RivalAim};
 use crate::measure::Summary;
 use crate::study::{RatioPlot, Study, StudyTable, verdict};
 use crate::table::rate_with_spread;
 
-/// Skep's rate in one row as a multiple of each rival's.
-struct RowRatios {
-    row: &'static str,
-    aim: Option<f64>,
-    ratios: Vec<f64>,
-}
+pub(super) const NAME: &str = "Rivals";
 
 pub(super) fn study(duels: &[Duel], versions: &[String], failures: Vec<String>) -> Study {
-    let native = ratios(duels, |duel| &duel.skep);
+    let group = |aim: &RivalAim| {
+        let own = of_row(duels, aim);
+        let ratios = own.iter().map(|duel| duel.skep.rate / duel.theirs.rate).collect();
+        (own.len() == Rival::ALL.len()).then(|| (aim.title.to_owned(), ratios))
+    };
     Study {
-        name: "Rivals",
-        tables: vec![
-            judged("Skep through WebDAV and REST, the rivals through S3", &native),
-            judged("S3 on both sides", &ratios(duels, |duel| &duel.skep_s3)),
-            promises(versions),
-            rates(duels),
-        ],
+        name: NAME,
+        tables: vec![judged(duels), promises(versions), rates(duels), origins(duels)],
         plot: RatioPlot {
             title: "Skep's rate (WebDAV, REST) as a multiple of each rival's (S3). Log scale; \
                     left of the line, Skep loses.",
             series: Rival::ALL.map(Rival::name).to_vec(),
-            groups: native.into_iter().map(|found| (found.row.to_owned(), found.ratios)).collect(),
+            groups: AIMS.iter().filter_map(group).collect(),
         },
         figures: json!(duels),
         failures,
     }
 }
 
-fn ratios(duels: &[Duel], ours: fn(&Duel) -> &Summary) -> Vec<RowRatios> {
-    let rows = AIMS.into_iter().map(|aim| {
-        let duels = duels.iter().filter(|duel| duel.row == aim.row);
-        let ratios = duels.map(|duel| ours(duel).rate / duel.theirs.rate).collect();
-        RowRatios { row: aim.title, aim: aim.ratio, ratios }
-    });
-    // An aim can be judged only against all rivals.
-    rows.filter(|found| found.ratios.len() == Rival::ALL.len()).collect()
+/// Returns the duels of one row, in the order of the rivals.
+fn of_row<'a>(duels: &'a [Duel], aim: &RivalAim) -> Vec<&'a Duel> {
+    let find = |rival: Rival| duels.iter().find(|duel| duel.row == aim.row && duel.rival == rival);
+    Rival::ALL.into_iter().filter_map(find).collect()
 }
 
-fn judged(title: &'static str, rows: &[RowRatios]) -> StudyTable {
-    let line = |RowRatios { row, aim, ratios }: &RowRatios| {
-        let mut line = vec![(*row).to_owned()];
-        line.extend(ratios.iter().map(|ratio| format!("{ratio:.2}")));
-        let judged = |aim| format!("≥ {aim} {}", verdict(ratios.iter().all(|it| *it >= aim)));
-        line.push(aim.map(judged).unwrap_or_default());
-        line
+fn judged(duels: &[Duel]) -> StudyTable {
+    let line = |aim: &RivalAim| {
+        // An aim can be judged only against all rivals.
+        let own: [&Duel; 3] = of_row(duels, aim).try_into().ok()?;
+        let lowest = |ours: fn(&Duel) -> &Summary| {
+            let ratios = own.iter().map(|duel| (ours(duel).rate / duel.theirs.rate, duel.rival));
+            ratios.min_by(|a, b| a.0.total_cmp(&b.0))
+        };
+        let native = lowest(|duel| &duel.skep)?;
+        let s3 = lowest(|duel| &duel.skep_s3)?;
+        let (least, best) = if native.0 < s3.0 { native } else { s3 };
+        Some(vec![
+            aim.title.to_owned(),
+            format!("{:.2}", native.0),
+            format!("{:.2}", s3.0),
+            best.name().to_owned(),
+            aim.ratio.map(|aim| format!("≥ {aim} {}", verdict(least >= aim))).unwrap_or_default(),
+        ])
     };
     StudyTable {
-        title,
-        legend: "Skep's rate as a multiple of each rival's. Below 1, Skep loses.",
-        header: ["row"].into_iter().chain(Rival::ALL.map(Rival::name)).chain(["aim"]).collect(),
-        lines: rows.iter().map(line).collect(),
+        title: "Skep ÷ the best rival",
+        legend: "The rivals speak S3. Below 1, Skep loses. An aim must hold in both columns.",
+        header: vec!["row", "WebDAV, REST", "S3", "best rival", "aim"],
+        lines: AIMS.iter().filter_map(line).collect(),
     }
 }
 
@@ -72,8 +75,7 @@ fn promises(versions: &[String]) -> StudyTable {
         title: "What each store does",
         legend: "Whether a store, as it is set up here, syncs a write before it answers, and \
                  encrypts the traffic\nbetween its nodes. Clients use plain HTTP. In the rows \
-                 with TLS, all stores encrypt every hop,\nexcept that Garage cannot serve TLS \
-                 to clients.",
+                 with TLS, all stores encrypt every hop,\nand Garage has nginx in front of each node.",
         header: vec!["store", "redundancy", "syncs", "encrypts"],
         lines,
     }
@@ -86,21 +88,50 @@ fn rates(duels: &[Duel]) -> StudyTable {
         [duel.row.clone(), duel.rival.name().to_owned()].into_iter().chain(rates).collect()
     };
     StudyTable {
-        title: "Rates",
+        title: "Rates beside each rival",
         legend: "The median of the rounds, and half their range. These hold for this machine only.",
         header: vec!["row", "rival", "its rate", "Skep", "Skep through S3"],
-        lines: duels.iter().map(line).collect(),
+        lines: AIMS.iter().flat_map(|aim| of_row(duels, aim)).map(line).collect(),
+    }
+}
+
+fn origins(duels: &[Duel]) -> StudyTable {
+    let mut runs = BTreeMap::<&str, BTreeSet<&str>>::new();
+    for duel in duels {
+        runs.entry(&duel.origin).or_default().insert(&duel.row);
+    }
+    let lines =
+        runs.into_iter().map(|(run, rows)| vec![Vec::from_iter(rows).join(", "), run.to_owned()]);
+    StudyTable {
+        title: "Runs beside the rivals",
+        legend: "A run replaces only the rows that it measures.",
+        header: vec!["rows", "commit, time and machine"],
+        lines: lines.collect(),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{RowRatios, judged};
+    use super::{Duel, Rival, judged};
+    use crate::results::tests::summary;
+    use crate::row::Unit;
 
     #[test]
-    fn an_aim_is_met_only_against_the_best_rival() {
-        let row = |lowest| RowRatios { row: "r", aim: Some(1.3), ratios: vec![3.0, lowest, 2.0] };
-        let lines = judged("", &[row(1.3), row(1.2)]).lines;
-        assert_eq!([&lines[0][4], &lines[1][4]], ["≥ 1.3 met", "≥ 1.3 MISSED"]);
+    fn an_aim_is_met_only_against_the_best_rival_and_through_both_protocols() {
+        let duels = |through_s3| {
+            Rival::ALL.map(|rival| Duel {
+                row: "3n/stat/c64".to_owned(),
+                unit: Unit::Requests,
+                rival,
+                skep: summary(200.0),
+                skep_s3: summary(through_s3),
+                theirs: summary(if rival == Rival::Seaweedfs { 100.0 } else { 50.0 }),
+                origin: String::new(),
+            })
+        };
+        let met = ["stat", "2.00", "1.80", "SeaweedFS", "≥ 1.7 met"];
+        assert_eq!(judged(&duels(180.0)).lines, [met]);
+        assert_eq!(judged(&duels(160.0)).lines[0][4], "≥ 1.7 MISSED");
+        assert!(judged(&duels(180.0)[..2]).lines.is_empty());
     }
 }

@@ -54,16 +54,15 @@ pub(crate) fn run(arguments: &[String]) -> Result<ExitCode, Fault> {
     command.arg("--dir").arg(&folder).args(["--parent", &std::process::id().to_string()]);
     output::heading("Building");
     let built = if options.pgo { pgo::skep()? } else { build::skep_in(options.profile())? };
-    let kind = if options.pgo { ", built with --pgo" } else { "" };
     // Use a copy, because another build may replace the binary while the benchmark runs.
     let ours = copy(&built, &folder.join("skep-measured"))?;
-    command.arg("--skep").arg(ours).args(["--commit", &(described(&root)? + kind)]);
+    command.arg("--skep").arg(ours).args(["--commit", &described(&root)?]);
     if let Some(commit) = &options.compare {
         let before = build_commit(&root, commit, options.profile(), &folder)?;
         command.arg("--before").arg(before).args(["--before-name", commit]);
     }
     output::heading("Measuring");
-    if options.is_full_run() {
+    if options.stores_results() {
         command.arg("--results").arg(root.join("bench"));
     }
     // The benchmark also receives Ctrl-C. Stay alive until it has stopped its processes.
@@ -162,21 +161,7 @@ pub(crate) fn described(root: &Path) -> Result<String, Fault> {
             "--porcelain",
             "--",
             ".",
-            ":!bench/AGEING.md",
-            ":!bench/BACKUP.md",
-            ":!bench/COUNTS.md",
-            ":!bench/DELAY.md",
-            ":!bench/ENCRYPTION.md",
             ":!bench/RESULTS.md",
-            ":!bench/RESULTS.json",
-            ":!bench/RIVALS.md",
-            ":!bench/SCALING.md",
-            ":!bench/SCANNING.md",
-            ":!bench/SIZE.md",
-            ":!bench/SOCKETS.md",
-            ":!bench/REFUSALS.md",
-            ":!bench/VERSIONING.md",
-            ":!bench/WEBHOOKS.md",
             ":!bench/results",
             ":!chaos-tests/RESULTS.md",
             ":!chaos-tests/runs.jsonl",

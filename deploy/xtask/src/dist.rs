@@ -47,8 +47,8 @@ pub(crate) struct DistOptions {
     /// Folder for the package and the tarball [default: dist in the target folder]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Build with profile-guided optimisation, which takes over twice as long and speeds up small
-    /// requests
+    /// Build with profile-guided optimisation, as for a published package. It takes over twice as
+    /// long and speeds up small requests
     #[arg(long, conflicts_with = "binary")]
     pgo: bool,
 }
@@ -102,6 +102,10 @@ fn collect(binary: &Path, tree: &Path) -> Result<(), Fault> {
         output::warning(&format!("{} is not a release build", binary.display()));
     } else if !version.contains("web: included") {
         output::warning(&format!("{} does not contain the web page", binary.display()));
+    } else if version.contains("with PGO") {
+        output::line("the binary is built with profile-guided optimisation");
+    } else {
+        output::line("the binary is a plain release build; build with --pgo to publish it");
     }
     for (shell, path) in COMPLETIONS {
         write(&tree.join(path), &(skep(&["completions", shell])? + "\n"))?;

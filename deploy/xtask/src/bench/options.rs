@@ -9,7 +9,7 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Parser)]
 #[command(name = "cargo xtask bench", disable_help_flag = true)]
 pub(super) struct BenchOptions {
-    /// Install MinIO, SeaweedFS and Garage with micromamba, and measure them beside Skep
+    /// Install MinIO, SeaweedFS, Garage and nginx with micromamba, and measure them beside Skep
     #[arg(long)]
     pub(super) rivals: bool,
     /// Install MinIO with micromamba, and measure backups to it and restores
@@ -23,7 +23,8 @@ pub(super) struct BenchOptions {
     /// Build with the profile `tune`, which is quicker after an edit; stores no results
     #[arg(long)]
     pub(super) tune: bool,
-    /// Measure the build of `cargo xtask dist --pgo`; --compare still builds a plain release
+    /// Measure the build that is published, that of `cargo xtask dist --pgo`; --compare still
+    /// builds a plain release
     #[arg(long, conflicts_with = "tune")]
     pub(super) pgo: bool,
     /// Build this commit in a temporary worktree and compare it with the working tree
@@ -69,11 +70,11 @@ impl BenchOptions {
         self.forwarded.iter().any(|word| names(word, long))
     }
 
-    /// Returns whether this is an unfiltered run of Skep alone, which replaces the stored results.
-    /// Counts and round trips are stored with their comparison.
-    pub(super) fn is_full_run(&self) -> bool {
+    /// Returns whether this is a run of Skep alone, which replaces the stored results. Counts and
+    /// round trips may have a comparison. Only the rivals and the scaling store single rows.
+    pub(super) fn stores_results(&self) -> bool {
         let is_alone = self.compare.is_none() && !self.forwards("target");
-        !self.forwards("rows")
+        (!self.forwards("rows") || self.rivals || self.forwards("scale"))
             && (is_alone || self.forwards("counts") || self.forwards("delay"))
             && !self.tune
     }
@@ -113,12 +114,15 @@ mod tests {
     }
 
     #[test]
-    fn only_a_whole_run_of_a_release_is_stored() {
+    fn only_a_run_that_can_replace_its_results_is_stored() {
+        for line in ["--rivals --rows tls", "--scale --rows 3n"] {
+            assert!(parsed(line).unwrap().stores_results(), "{line}");
+        }
         for line in ["", "--long --seconds 5", "--scanning", "--counts --compare HEAD"] {
-            assert!(parsed(line).unwrap().is_full_run(), "{line}");
+            assert!(parsed(line).unwrap().stores_results(), "{line}");
         }
         for line in ["--rows=3n", "--compare HEAD", "--target x", "--tune", "--counts --tune"] {
-            assert!(!parsed(line).unwrap().is_full_run(), "{line}");
+            assert!(!parsed(line).unwrap().stores_results(), "{line}");
         }
     }
 }

@@ -7,9 +7,9 @@ use super::succeed;
 use crate::fault::Fault;
 use crate::{packages, target};
 
-/// The packages of conda-forge, and their programs.
-const PACKAGES: [(&str, &str); 3] =
-    [("minio-server", "minio"), ("seaweedfs", "weed"), ("garage", "garage")];
+/// The packages of conda-forge, and their programs. Garage needs nginx to serve TLS.
+const PACKAGES: [(&str, &str); 4] =
+    [("minio-server", "minio"), ("seaweedfs", "weed"), ("garage", "garage"), ("nginx", "nginx")];
 
 /// Returns the folder with the rivals' programs, which are installed if they are missing.
 pub(super) fn programs() -> Result<PathBuf, Fault> {
