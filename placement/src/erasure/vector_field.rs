@@ -67,7 +67,11 @@ fn multiply<const ADD: bool>(factor: u8, input: &[u8], output: &mut [u8]) {
         // SAFETY: The processor has SSSE3.
         rest = unsafe { multiply_ssse3::<ADD>(factor, rest) };
     }
-    for (byte, sum) in rest.input.iter().zip(rest.output) {
+    multiply_bytes::<ADD>(factor, rest.input, rest.output);
+}
+
+fn multiply_bytes<const ADD: bool>(factor: u8, input: &[u8], output: &mut [u8]) {
+    for (byte, sum) in input.iter().zip(output) {
         *sum = galois_8::mul(factor, *byte) ^ if ADD { *sum } else { 0 };
     }
 }
@@ -86,30 +90,35 @@ fn table<const WIDTH: usize>(factor: u8, shift: u32) -> [u8; WIDTH] {
     products
 }
 
-/// Defines a function that multiplies all whole vectors, and returns the rest.
+/// Defines a function that multiplies up to the last aligned vector, and returns the rest.
+///
+/// For x86-64-v2, the compiler splits an unaligned access of 32 bytes in two. So the output is
+/// aligned, and the input is read with `lddqu`, which stays whole.
 macro_rules! kernel {
     (
         $name:ident, $feature:literal, $vector:ident,
-        $and:ident, $xor:ident, $shift:ident, $shuffle:ident
+        $and:ident, $xor:ident, $shift:ident, $shuffle:ident, $read:ident
     ) => {
         #[target_feature(enable = $feature)]
         fn $name<const ADD: bool>(factor: u8, operands: Operands<'_>) -> Operands<'_> {
             const WIDTH: usize = size_of::<x86::$vector>();
             // SAFETY: Both types have the same size, and every bit pattern is valid in both.
             let load = |bytes| unsafe { std::mem::transmute::<[u8; WIDTH], x86::$vector>(bytes) };
-            // SAFETY: As above.
-            let store = |sum| unsafe { std::mem::transmute::<x86::$vector, [u8; WIDTH]>(sum) };
             let low_table = load(table(factor, 0));
             let high_table = load(table(factor, 4));
             let mask = load([0x0f; WIDTH]);
-            let (vectors, input) = operands.input.as_chunks::<WIDTH>();
-            let (sums, output) = operands.output.as_chunks_mut::<WIDTH>();
-            for (bytes, sum) in vectors.iter().zip(sums) {
-                let vector = load(*bytes);
+            // SAFETY: Every bit pattern is valid both as bytes and as a vector.
+            let (head, sums, output) = unsafe { operands.output.align_to_mut::<x86::$vector>() };
+            let (first, input) = operands.input.split_at(head.len());
+            multiply_bytes::<ADD>(factor, first, head);
+            let (vectors, input) = input.split_at(size_of_val(sums));
+            for (bytes, sum) in vectors.as_chunks::<WIDTH>().0.iter().zip(sums) {
+                // SAFETY: The array is as long as a vector, and `lddqu` needs no alignment.
+                let vector = unsafe { x86::$read(bytes.as_ptr().cast()) };
                 let low = x86::$shuffle(low_table, x86::$and(vector, mask));
                 let high = x86::$shuffle(high_table, x86::$and(x86::$shift::<4>(vector), mask));
                 let product = x86::$xor(low, high);
-                *sum = store(if ADD { x86::$xor(product, load(*sum)) } else { product });
+                *sum = if ADD { x86::$xor(product, *sum) } else { product };
             }
             Operands { input, output }
         }
@@ -123,7 +132,8 @@ kernel!(
     _mm256_and_si256,
     _mm256_xor_si256,
     _mm256_srli_epi64,
-    _mm256_shuffle_epi8
+    _mm256_shuffle_epi8,
+    _mm256_lddqu_si256
 );
 kernel!(
     multiply_ssse3,
@@ -132,27 +142,29 @@ kernel!(
     _mm_and_si128,
     _mm_xor_si128,
     _mm_srli_epi64,
-    _mm_shuffle_epi8
+    _mm_shuffle_epi8,
+    _mm_lddqu_si128
 );
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// The lengths reach each width alone and all of them together.
+    /// The lengths reach each width alone and all of them together, at every alignment.
     #[test]
     fn every_product_equals_that_of_the_plain_field() {
         let bytes: Vec<u8> = (0..=255).chain(0..=255).collect();
         for factor in 0..=255 {
             for length in [1, 15, 16, 32, 49, 255] {
-                for input in bytes.windows(length).step_by(15) {
-                    let mut found = vec![0xa5; length];
+                for (turn, input) in bytes.windows(length).step_by(15).enumerate() {
+                    let mut found = vec![0xa5; length + 64];
                     let mut expected = found.clone();
-                    VectorField::mul_slice_add(factor, input, &mut found);
-                    galois_8::mul_slice_xor(factor, input, &mut expected);
+                    let part = turn..turn + length;
+                    VectorField::mul_slice_add(factor, input, &mut found[part.clone()]);
+                    galois_8::mul_slice_xor(factor, input, &mut expected[part.clone()]);
                     assert_eq!(found, expected);
-                    VectorField::mul_slice(factor, input, &mut found);
-                    galois_8::mul_slice(factor, input, &mut expected);
+                    VectorField::mul_slice(factor, input, &mut found[part.clone()]);
+                    galois_8::mul_slice(factor, input, &mut expected[part]);
                     assert_eq!(found, expected);
                 }
             }
