@@ -9,6 +9,7 @@ mod baseline;
 mod binaries;
 mod callgrind;
 mod compare;
+mod environment;
 mod requests;
 
 use crate::cli::InstructionsOptions;
@@ -16,7 +17,7 @@ use crate::fault::Fault;
 use crate::{output, packages};
 use baseline::Baseline;
 use callgrind::Callgrind;
-use compare::Comparison;
+use compare::{Comparison, PERCENT_MAX, PERCENT_MAX_ELSEWHERE};
 use std::process::ExitCode;
 
 /// The result of comparing instruction counts.
@@ -61,7 +62,19 @@ pub(crate) fn check() -> Result<InstructionCheck, Fault> {
              and run `cargo xtask instructions --update`"
         )));
     }
-    let comparisons = compare::compare(&baseline.cases(), &count(&callgrind)?.cases());
+    let mut counted = count(&callgrind)?;
+    let percent_max = if counted.environment == baseline.environment {
+        PERCENT_MAX
+    } else {
+        output::warning(&format!(
+            "the bound is {PERCENT_MAX_ELSEWHERE}% instead of {PERCENT_MAX}%, because the baseline \
+             is from {:?}, but this is {:?}",
+            baseline.environment, counted.environment
+        ));
+        PERCENT_MAX_ELSEWHERE
+    };
+    requests::confirm(&baseline.requests, &mut counted.requests, percent_max, requests::count_all)?;
+    let comparisons = compare::compare(&baseline.cases(), &counted.cases(), percent_max);
     show(&comparisons);
     advise(&comparisons);
     let broken = comparisons.iter().filter(|comparison| comparison.verdict.is_broken()).count();
@@ -75,7 +88,7 @@ fn update() -> Result<ExitCode, Fault> {
     let path = Baseline::path();
     let before = if path.exists() { Baseline::read(&path)?.cases() } else { Default::default() };
     let baseline = count(&callgrind)?;
-    show(&compare::compare(&before, &baseline.cases()));
+    show(&compare::compare(&before, &baseline.cases(), PERCENT_MAX));
     baseline.write(&path)?;
     output::good(&format!("{} counts written to {}", baseline.cases().len(), path.display()));
     Ok(ExitCode::SUCCESS)
@@ -84,6 +97,7 @@ fn update() -> Result<ExitCode, Fault> {
 fn count(callgrind: &Callgrind) -> Result<Baseline, Fault> {
     Ok(Baseline {
         compiler: binaries::compiler()?,
+        environment: environment::describe(),
         instructions: binaries::count_all(callgrind)?,
         requests: requests::count_all()?,
     })

@@ -1,4 +1,4 @@
-//! The baseline in `bench/instructions.toml`: instruction counts and the compiler they apply to.
+//! The baseline in `bench/instructions.toml`: instruction counts and what they depend on.
 
 use crate::fault::Fault;
 use crate::target;
@@ -17,6 +17,9 @@ const HEAD: &str = "\
 pub(crate) struct Baseline {
     /// The compiler and its platform, as [`compiler`](super::binaries::compiler) names them.
     pub(crate) compiler: String,
+    /// All else that shifts the counts, as [`super::environment::describe`] names it.
+    #[serde(default)]
+    pub(crate) environment: Vec<String>,
     /// The instruction count of each case, by name.
     pub(crate) instructions: BTreeMap<String, u64>,
     /// The instructions and allocations of whole requests.
@@ -63,6 +66,7 @@ mod tests {
         let requests = BTreeMap::from([("stat/c1 allocations".to_owned(), 70)]);
         let baseline = Baseline {
             compiler: "rustc 1.0.0 (abc 2026-01-01) for x".to_owned(),
+            environment: vec!["glibc 2.0".to_owned()],
             instructions,
             requests,
         };

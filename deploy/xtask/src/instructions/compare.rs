@@ -1,14 +1,11 @@
 //! Compares current instruction counts with the baseline, case by case.
-//!
-//! The bounds are wide, because a different linker, C library or C compiler shifts a count by a few
-//! percent and only clear regressions should fail.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A count above this percentage of the baseline fails.
-const PERCENT_MAX: u128 = 125;
-/// Below this percentage, the baseline is too loose to catch regressions and should be updated.
-const PERCENT_MIN: u128 = 80;
+/// A count above this percentage of the baseline fails. As far below it, the baseline is too loose.
+pub(crate) const PERCENT_MAX: u128 = 105;
+/// The same in another environment than the baseline's.
+pub(crate) const PERCENT_MAX_ELSEWHERE: u128 = 125;
 
 /// The result of comparing one case with the baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,15 +23,15 @@ pub(crate) enum CountVerdict {
 }
 
 impl CountVerdict {
-    fn of(stored: Option<u64>, counted: Option<u64>) -> Self {
+    fn of(stored: Option<u64>, counted: Option<u64>, percent_max: u128) -> Self {
         let (stored, counted) = match (stored, counted) {
             (Some(stored), Some(counted)) => (u128::from(stored), u128::from(counted)),
             (None, _) => return CountVerdict::New,
             (Some(_), None) => return CountVerdict::Gone,
         };
-        if counted * 100 > stored * PERCENT_MAX {
+        if counted * 100 > stored * percent_max {
             CountVerdict::Grew
-        } else if counted * 100 < stored * PERCENT_MIN {
+        } else if counted * percent_max < stored * 100 {
             CountVerdict::Shrank
         } else {
             CountVerdict::WithinBounds
@@ -65,10 +62,10 @@ impl CountVerdict {
         match self {
             CountVerdict::WithinBounds => None,
             CountVerdict::Grew => Some(
-                "over 125% of the baseline; if intended, run `cargo xtask instructions --update`",
+                "above the baseline; if intended, run `cargo xtask instructions --update`",
             ),
             CountVerdict::Shrank => Some(
-                "under 80% of the baseline; record this with `cargo xtask instructions --update`",
+                "below the baseline; record this with `cargo xtask instructions --update`",
             ),
             CountVerdict::New => {
                 Some("not in the baseline; run `cargo xtask instructions --update`")
@@ -102,6 +99,7 @@ impl Comparison {
 pub(crate) fn compare(
     stored: &BTreeMap<String, u64>,
     counted: &BTreeMap<String, u64>,
+    percent_max: u128,
 ) -> Vec<Comparison> {
     let cases: BTreeSet<&String> = stored.keys().chain(counted.keys()).collect();
     let comparison = |case: &String| {
@@ -110,7 +108,7 @@ pub(crate) fn compare(
             case: case.clone(),
             stored,
             counted,
-            verdict: CountVerdict::of(stored, counted),
+            verdict: CountVerdict::of(stored, counted, percent_max),
         }
     };
     cases.into_iter().map(comparison).collect()
@@ -127,21 +125,25 @@ mod tests {
     #[test]
     fn bounds_are_inclusive() {
         let verdicts = [
-            (800, CountVerdict::WithinBounds),
-            (799, CountVerdict::Shrank),
+            (953, CountVerdict::WithinBounds),
+            (952, CountVerdict::Shrank),
             (1_000, CountVerdict::WithinBounds),
-            (1_250, CountVerdict::WithinBounds),
-            (1_251, CountVerdict::Grew),
+            (1_050, CountVerdict::WithinBounds),
+            (1_051, CountVerdict::Grew),
         ];
         for (counted, verdict) in verdicts {
-            assert_eq!(CountVerdict::of(Some(1_000), Some(counted)), verdict, "{counted}");
+            let found = CountVerdict::of(Some(1_000), Some(counted), PERCENT_MAX);
+            assert_eq!(found, verdict, "{counted}");
         }
+        let elsewhere = CountVerdict::of(Some(1_000), Some(1_250), PERCENT_MAX_ELSEWHERE);
+        assert_eq!(elsewhere, CountVerdict::WithinBounds);
     }
 
     #[test]
     fn large_counts_do_not_overflow() {
-        assert_eq!(CountVerdict::of(Some(u64::MAX), Some(u64::MAX)), CountVerdict::WithinBounds);
-        assert_eq!(CountVerdict::of(Some(0), Some(1)), CountVerdict::Grew);
+        let most = Some(u64::MAX);
+        assert_eq!(CountVerdict::of(most, most, PERCENT_MAX), CountVerdict::WithinBounds);
+        assert_eq!(CountVerdict::of(Some(0), Some(1), PERCENT_MAX), CountVerdict::Grew);
     }
 
     #[test]
@@ -149,6 +151,7 @@ mod tests {
         let found = compare(
             &counts(&[("a/gone", 5), ("b/same", 7)]),
             &counts(&[("b/same", 7), ("c/new", 9)]),
+            PERCENT_MAX,
         );
         let verdicts: Vec<(&str, CountVerdict)> =
             found.iter().map(|found| (found.case.as_str(), found.verdict)).collect();
@@ -185,6 +188,7 @@ mod tests {
         let found = compare(
             &counts(&[("a", 200), ("b", 1), ("z", 0)]),
             &counts(&[("a", 300), ("c", 1), ("z", 1)]),
+            PERCENT_MAX,
         );
         let ratios: Vec<Option<f64>> = found.iter().map(Comparison::ratio).collect();
         assert_eq!(ratios, [Some(1.5), None, None, None]);
