@@ -102,9 +102,10 @@ impl LiveProperty {
         NAMES.iter().map(|row| row.0)
     }
 
-    pub(super) fn name(self) -> PropertyName {
+    /// Wraps `content`, which must already be XML, in the property's element.
+    pub(super) fn element(self, prefixes: Prefixes, content: &str) -> String {
         let row = NAMES.iter().find(|row| row.0 == self).expect("every property has a name");
-        PropertyName { namespace: row.1.to_owned(), local: row.2.to_owned() }
+        prefixes.element_in(row.1, row.2, content)
     }
 
     pub(super) fn named(name: &PropertyName) -> Option<Self> {
@@ -180,7 +181,7 @@ impl LiveProperty {
                 sharing.map(|_| if is_folder { "21" } else { "17" })?.to_owned()
             }
         };
-        Some(prefixes.element(&self.name(), &content))
+        Some(self.element(prefixes, &content))
     }
 }
 
@@ -193,7 +194,7 @@ fn rfc3339(micros: u64) -> Option<String> {
 mod tests {
     use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-    use super::{ListedEntry, LiveProperty, Mount, PropertySource};
+    use super::{ListedEntry, LiveProperty, Mount, NAMES, PropertyName, PropertySource};
 
     fn of(entry: &Entry, live: LiveProperty) -> Option<String> {
         live.show(&PropertySource {
@@ -238,8 +239,9 @@ mod tests {
 
     #[test]
     fn property_names_round_trip() {
-        for live in LiveProperty::all() {
-            assert_eq!(LiveProperty::named(&live.name()), Some(live));
+        for (live, namespace, local) in NAMES {
+            let name = PropertyName { namespace: namespace.to_owned(), local: local.to_owned() };
+            assert_eq!(LiveProperty::named(&name), Some(live));
         }
     }
 }

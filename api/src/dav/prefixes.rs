@@ -61,15 +61,21 @@ impl Prefixes {
 
     /// Wraps `content`, which must already be XML, in an element.
     pub(super) fn element(self, name: &PropertyName, content: &str) -> String {
-        let PropertyName { namespace, local } = name;
-        let (tag, declared) = match self.bound_to(namespace) {
-            Some(prefix) => (format!("{prefix}:{local}"), String::new()),
-            None => (local.clone(), format!(" xmlns=\"{}\"", xml::escaped(namespace))),
+        self.element_in(&name.namespace, &name.local, content)
+    }
+
+    /// Like [`Self::element`]. A listing writes many, and `concat` costs far less than `format!`.
+    pub(super) fn element_in(self, namespace: &str, local: &str, content: &str) -> String {
+        let Some(prefix) = self.bound_to(namespace) else {
+            let declared = format!("{local} xmlns=\"{}\"", xml::escaped(namespace));
+            return match content {
+                "" => format!("<{declared}/>"),
+                _ => format!("<{declared}>{content}</{local}>"),
+            };
         };
-        if content.is_empty() {
-            format!("<{tag}{declared}/>")
-        } else {
-            format!("<{tag}{declared}>{content}</{tag}>")
+        match content {
+            "" => ["<", prefix, ":", local, "/>"].concat(),
+            _ => ["<", prefix, ":", local, ">", content, "</", prefix, ":", local, ">"].concat(),
         }
     }
 
@@ -104,8 +110,8 @@ impl Prefixes {
 
     /// Renders a `response` element around `content`, which must already be XML.
     pub(super) fn response(self, href: &str, content: &str) -> String {
+        let href = self.element_in(DAV, "href", &xml::escaped(href));
         let d = self.dav();
-        let href = xml::escaped(href);
-        format!("<{d}:response><{d}:href>{href}</{d}:href>{content}</{d}:response>")
+        ["<", d, ":response>", &href, content, "</", d, ":response>"].concat()
     }
 }

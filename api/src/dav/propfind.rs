@@ -113,12 +113,16 @@ impl PropertySelection {
         selection.ok_or_else(|| bad("expected prop, propname or allprop"))
     }
 
-    fn has(&self, live: LiveProperty) -> bool {
-        match self {
-            PropertySelection::All(more) => live.is_in_allprop() || more.contains(&live.name()),
-            PropertySelection::Names => true,
-            PropertySelection::Only(names) => names.contains(&live.name()),
-        }
+    /// Returns the selected live properties, in their fixed order.
+    fn live(&self) -> Vec<LiveProperty> {
+        let (names, is_all) = match self {
+            PropertySelection::All(more) => (more, true),
+            PropertySelection::Names => return LiveProperty::all().collect(),
+            PropertySelection::Only(names) => (names, false),
+        };
+        let named: Vec<LiveProperty> = names.iter().filter_map(LiveProperty::named).collect();
+        let all = LiveProperty::all();
+        all.filter(|live| named.contains(live) || (is_all && live.is_in_allprop())).collect()
     }
 
     /// Returns true if the request may include dead properties, which clients have stored.
@@ -311,7 +315,7 @@ struct PropertyWriter {
 
 impl PropertyWriter {
     fn new(selection: PropertySelection, depth: ListingDepth, mount: Mount) -> Self {
-        let live = LiveProperty::all().filter(|live| selection.has(*live)).collect();
+        let live = selection.live();
         Self {
             selection,
             live,
@@ -425,7 +429,7 @@ impl PropertyWriter {
             mtime_min: self.mtime_min,
         };
         let prefixes = Prefixes::of(mount.area);
-        let mut found = Vec::new();
+        let mut found = Vec::with_capacity(self.live.len());
         let mut kept = BTreeSet::new();
         for (name, element) in properties_of(&item.entry).filter(|(name, _)| is_stored(name)) {
             let is_asked = if let PropertySelection::Only(names) = &self.selection {
@@ -442,27 +446,31 @@ impl PropertyWriter {
                 kept.insert(name);
             }
         }
+        let mut given = Vec::with_capacity(self.live.len());
+        given.extend(kept.iter().filter_map(LiveProperty::named));
         for live in &self.live {
-            if !kept.contains(&live.name())
+            if !given.contains(live)
                 && let Some(element) = live.show(&shown)
             {
                 found.push(if self.selection == PropertySelection::Names {
-                    prefixes.element(&live.name(), "")
+                    live.element(prefixes, "")
                 } else {
                     element
                 });
-                kept.insert(live.name());
+                given.push(*live);
             }
         }
         let missing: Vec<String> = match &self.selection {
-            PropertySelection::Only(names) | PropertySelection::All(names) => {
-                names.difference(&kept).map(|name| prefixes.element(name, "")).collect()
-            }
+            PropertySelection::Only(names) | PropertySelection::All(names) => names
+                .difference(&kept)
+                .filter(|name| LiveProperty::named(name).is_none_or(|it| !given.contains(&it)))
+                .map(|name| prefixes.element(name, ""))
+                .collect(),
             PropertySelection::Names => Vec::new(),
         };
         let mut content = String::new();
         if !found.is_empty() || missing.is_empty() {
-            content.push_str(&prefixes.propstat(&found.concat(), StatusCode::OK, ""));
+            content = prefixes.propstat(&found.concat(), StatusCode::OK, "");
         }
         if !missing.is_empty() {
             content.push_str(&prefixes.propstat(&missing.concat(), StatusCode::NOT_FOUND, ""));

@@ -158,8 +158,7 @@ pub(crate) async fn trim_answer(
 
 /// Returns true if a request, once it is authenticated, comes from the SDK.
 pub(super) fn is_strict(app: &App, context: &RequestContext) -> bool {
-    let token =
-        |hash: [u8; 32]| app.service().metadata().system_stale().token_by_hash(&hash).ok()?;
+    let token = |hash: [u8; 32]| app.service().metadata().system_stale().shared_token(hash).ok()?;
     Quirk::OnlyCellsFields.applies(&context.facts)
         || context.token_hash().and_then(token).is_some_and(|it| it.client == MOBILE_CLIENT)
 }

@@ -4,12 +4,12 @@
 //! The guess is what the same credentials and method needed at the longest known prefix of the
 //! path. Only a wrong guess adds prefixes. It wastes a read id, and has no other effect.
 
-use std::collections::HashMap;
-use std::hash::{BuildHasher, Hash, Hasher, RandomState};
+use std::hash::{BuildHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::extract::Request;
 use http::header::{AUTHORIZATION, COOKIE};
+use skep_metadata::store::cache_map::{CacheMap, CacheSeed};
 use skep_placement::ids::GroupId;
 
 use crate::limits;
@@ -20,8 +20,8 @@ const PREFIXES_MAX: usize = 6;
 /// The groups that recent requests have queried, by the hashes of their prefixes.
 #[derive(Debug, Default)]
 pub(super) struct GroupGuesses {
-    hasher: RandomState,
-    groups: Mutex<HashMap<u64, Arc<[GroupId]>>>,
+    hasher: CacheSeed,
+    groups: Mutex<CacheMap<u64, Arc<[GroupId]>>>,
 }
 
 /// The guess for one request.

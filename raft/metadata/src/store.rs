@@ -4,7 +4,7 @@
 //! The state machine depends only on [`ReadState`] and [`StateStore`]. Invariants: a [`ReadState`]
 //! never changes while it is held, and commits are atomic.
 
-pub(crate) mod cache_map;
+pub mod cache_map;
 pub mod cached;
 pub mod checked;
 pub mod memory;

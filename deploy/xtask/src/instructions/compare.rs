@@ -61,12 +61,12 @@ impl CountVerdict {
     pub(crate) fn advice(self) -> Option<&'static str> {
         match self {
             CountVerdict::WithinBounds => None,
-            CountVerdict::Grew => Some(
-                "above the baseline; if intended, run `cargo xtask instructions --update`",
-            ),
-            CountVerdict::Shrank => Some(
-                "below the baseline; record this with `cargo xtask instructions --update`",
-            ),
+            CountVerdict::Grew => {
+                Some("above the baseline; if intended, run `cargo xtask instructions --update`")
+            }
+            CountVerdict::Shrank => {
+                Some("below the baseline; record this with `cargo xtask instructions --update`")
+            }
             CountVerdict::New => {
                 Some("not in the baseline; run `cargo xtask instructions --update`")
             }

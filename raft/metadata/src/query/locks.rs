@@ -7,7 +7,7 @@ use prost::Message;
 use skep_placement::ids::EntryId;
 
 use super::{Found, look_up, path_bytes};
-use crate::keys::{ByIdKey, LockKey, StampKey};
+use crate::keys::{ByIdKey, LockKey, StampKey, TotalsKey};
 use crate::state::access::reach::Sight;
 use crate::state::files::lock::{self, is_live};
 use crate::state::{limits, read};
@@ -20,6 +20,9 @@ pub(super) fn locks(sight: &Sight<'_>, query: &LocksQuery) -> Result<Found, Stat
         Ok(located) => located,
         Err(absence) => return Ok(Found::Absence(absence)),
     };
+    if read::get(state, &TotalsKey {})?.is_none_or(|totals| totals.locks == 0) {
+        return Ok(Found::Locks(LocksPage::default()));
+    }
     let stamp = read::get(state, &StampKey {})?.unwrap_or(0);
     let mut held = lock::in_scope(state, &located, stamp)?;
     if query.below {

@@ -10,10 +10,12 @@ use std::sync::LazyLock;
 use foldhash::SharedSeed;
 use foldhash::fast::{FoldHasher, SeedableRandomState};
 
-pub(crate) type CacheMap<Key, Value> = HashMap<Key, Value, CacheSeed>;
+/// A map with the cheap hash.
+pub type CacheMap<Key, Value> = HashMap<Key, Value, CacheSeed>;
 
 /// The seed of one map. It comes from the operating system, unlike the default of `foldhash`.
-pub(crate) struct CacheSeed(SeedableRandomState);
+#[derive(Debug)]
+pub struct CacheSeed(SeedableRandomState);
 
 impl Default for CacheSeed {
     fn default() -> Self {

@@ -15,11 +15,17 @@ use crate::consensus::limits;
 pub(super) struct BriefState<'a> {
     state: &'a dyn ReadState,
     reads: AtomicUsize,
+    may_scan: bool,
 }
 
 impl<'a> BriefState<'a> {
     pub(super) fn over(state: &'a dyn ReadState) -> Self {
-        Self { state, reads: AtomicUsize::new(0) }
+        Self { state, reads: AtomicUsize::new(0), may_scan: true }
+    }
+
+    /// Also fails at the first scan, for a query whose rows can be many and large.
+    pub(super) fn without_scans(state: &'a dyn ReadState) -> Self {
+        Self { may_scan: false, ..Self::over(state) }
     }
 
     fn count_read(&self) -> Result<(), StateError> {
@@ -41,7 +47,8 @@ impl ReadState for BriefState<'_> {
         end: Bound<&[u8]>,
         direction: Direction,
     ) -> Rows<'a> {
-        match self.count_read() {
+        let allowed = if self.may_scan { self.count_read() } else { Err(StateError::NotInMemory) };
+        match allowed {
             Ok(()) => self.state.scan(family, start, end, direction),
             Err(error) => Box::new(std::iter::once(Err(error))),
         }
@@ -64,5 +71,8 @@ mod tests {
         assert_eq!(state.get(Family::Tree, b"a"), Err(StateError::NotInMemory));
         let row = state.scan(Family::Tree, all, all, Direction::Forward).next();
         assert_eq!(row, Some(Err(StateError::NotInMemory)));
+        let state = BriefState::without_scans(snapshot.as_ref());
+        assert_eq!(state.get(Family::Tree, b"a"), Ok(None));
+        assert_eq!(state.scan(Family::Tree, all, all, Direction::Forward).next(), row);
     }
 }

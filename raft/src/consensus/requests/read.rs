@@ -187,7 +187,7 @@ impl Context {
         deadline: Instant,
     ) -> Result<Answer, QueryError> {
         fair_share::pause_within(Some(deadline)).await;
-        let little = is_cheap_query(&query);
+        let little = is_cheap_query(&query) || is_on_locks(&query);
         let state: Arc<dyn ReadState> = match query.what {
             _ if little => replica.state.shared(),
             // Workers page through all chunks with these queries.
@@ -251,6 +251,11 @@ pub(super) fn is_cheap_query(query: &Query) -> bool {
     )
 }
 
+/// Returns true for a query that scans only if its group has locks, which most groups do not.
+fn is_on_locks(query: &Query) -> bool {
+    matches!(query.what, Some(What::Locks(_)))
+}
+
 /// Answers a query with few reads and no disk I/O, or fails with [`StateError::NotInMemory`].
 fn from_memory(
     state: &dyn ReadState,
@@ -258,7 +263,10 @@ fn from_memory(
     query: &Query,
 ) -> Result<Answer, StateError> {
     let in_memory = state.in_memory();
-    query::answer(&BriefState::over(in_memory.as_deref().unwrap_or(state)), kind, query)
+    let state = in_memory.as_deref().unwrap_or(state);
+    let brief =
+        if is_on_locks(query) { BriefState::without_scans(state) } else { BriefState::over(state) };
+    query::answer(&brief, kind, query)
 }
 
 /// Waits until a replica has applied every write that was acknowledged before this call.
