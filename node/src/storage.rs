@@ -56,6 +56,8 @@ pub struct StorageOptions {
     pub collection: CollectionConfig,
     /// How long a device may be silent before its shards are rebuilt elsewhere.
     pub healing_grace: std::time::Duration,
+    /// True if the cluster is encrypted at rest.
+    pub is_encrypted: bool,
 }
 
 /// The storage of a running node.
@@ -94,6 +96,7 @@ impl Storage {
             budget_bytes,
             collection,
             healing_grace,
+            is_encrypted,
         } = options;
         let maps = ClusterMaps::new(ClusterMap::build(&metadata.system_stale())?);
         tasks.spawn("cluster map", maps.clone().follow(metadata.clone(), tasks.stopping()));
@@ -123,6 +126,7 @@ impl Storage {
             budget_bytes,
             damages,
             times: Times::for_collection(&collection),
+            is_encrypted,
         });
         let collect = CollectWorker::new(
             Arc::new(metadata.clone()),

@@ -276,6 +276,10 @@ pub trait ChunkIo: Send + Sync {
     /// Streams a range. If data cannot be read correctly, the stream ends with an error. It never
     /// yields wrong bytes and is never silently truncated.
     fn read(&self, request: ReadRequest) -> ByteStream;
+
+    /// Like [`Self::read`], but may verify whole chunks by their CRC-64 instead of their BLAKE3.
+    /// This is only for the body of an answer: never store these bytes.
+    fn read_for_client(&self, request: ReadRequest) -> ByteStream;
 }
 
 /// Returns the name of a user's home folder in a workspace with per-user folders. The name is the

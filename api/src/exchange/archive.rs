@@ -274,7 +274,7 @@ impl Archive {
     async fn try_open(&mut self, entry: &ArchiveEntry) -> Result<(u64, ByteStream), Failure> {
         let file = self.open_file(entry).await?;
         let size = file.size();
-        Ok((size, file.read_uncounted(0, size, &self.context.continued()).await?))
+        Ok((size, file.read_for_archive(0, size, &self.context.continued()).await?))
     }
 
     async fn open_file(&mut self, entry: &ArchiveEntry) -> Result<OpenFile, Failure> {

@@ -17,7 +17,7 @@ use crate::exchange::media_type::media_type;
 use crate::exchange::range::{ResolvedRange, parse_range, resolve_range};
 use crate::exchange::wire::seconds;
 use crate::request::context::RequestContext;
-use crate::service::content::OpenFile;
+use crate::service::content::{Destination, OpenFile};
 
 /// The number of headers of a download, including those that all responses get.
 pub(crate) const DOWNLOAD_HEADERS_USUAL: usize = 12;
@@ -88,7 +88,7 @@ pub(crate) async fn file_response(
         DownloadMode::HeadOnly => Body::empty(),
         DownloadMode::Body => {
             file.prepare_download(offset, length, context).await?;
-            Body::from_stream(file.into_stream(offset, length, context))
+            Body::from_stream(file.into_stream(offset, length, Destination::Client, context))
         }
     };
     Ok(response_of(status, headers, body))

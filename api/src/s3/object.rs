@@ -26,7 +26,7 @@ use crate::exchange::conditions::Validators;
 use crate::exchange::media_type::media_type;
 use crate::exchange::range::{parse_range, prefetch_range};
 use crate::exchange::wire::seconds;
-use crate::service::content::{self, OpenFile, OpenRequest};
+use crate::service::content::{self, Destination, OpenFile, OpenRequest};
 use crate::service::objects;
 
 /// An object that the caller may read.
@@ -107,11 +107,12 @@ impl StoredObject {
         caller: &Caller,
         offset: u64,
         length: u64,
+        destination: Destination,
     ) -> S3Result<ByteStream> {
         let nothing: ByteStream = Box::pin(stream::empty());
         let Some(mut file) = self.file else { return Ok(nothing) };
         file.prepare_download(offset, length, caller.context()).await?;
-        Ok(file.into_stream(offset, length, caller.context()))
+        Ok(file.into_stream(offset, length, destination, caller.context()))
     }
 }
 

@@ -41,6 +41,7 @@ pub(crate) mod unrestored;
 pub(super) mod upload_pin;
 pub(crate) mod verdict;
 
+pub(crate) use open_file::Destination;
 pub use open_file::{OpenFile, OpenRequest};
 
 /// The points at which a crash test can end the process during a multipart upload.

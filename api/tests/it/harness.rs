@@ -93,6 +93,8 @@ pub(crate) struct FakeChunks {
     pub(crate) corrupt_reads: AtomicBool,
     /// The number of reads that have started.
     pub(crate) reads: AtomicU64,
+    /// The number of those that were for a client, and so need not verify BLAKE3.
+    pub(crate) client_reads: AtomicU64,
     /// The number of writes that have started.
     pub(crate) writes: AtomicU64,
     /// While this is true, reads and checks of uploads block. Each one holds a receiver.
@@ -170,6 +172,7 @@ impl FakeChunks {
             discarded: Arc::default(),
             corrupt_reads: AtomicBool::default(),
             reads: AtomicU64::default(),
+            client_reads: AtomicU64::default(),
             writes: AtomicU64::default(),
             held: watch::channel(false).0,
             held_commits: watch::channel(false).0,
@@ -251,6 +254,11 @@ impl ChunkIo for FakeChunks {
             held.wait_for(|held| !held).await.expect("the sender is alive");
             Ok(())
         })
+    }
+
+    fn read_for_client(&self, request: ReadRequest) -> ByteStream {
+        self.client_reads.fetch_add(1, Ordering::Relaxed);
+        self.read(request)
     }
 
     fn read(&self, request: ReadRequest) -> ByteStream {

@@ -18,6 +18,7 @@ mod deleted_bucket;
 mod encryption;
 mod exact_keys;
 mod expiry_rights;
+mod fast_reads;
 mod forms;
 mod hidden_space;
 mod key_setup;

@@ -231,6 +231,7 @@ impl InjectedFault {
                     || device().await?["state"] == "full"
             }
             Fault::FsyncError => has_logged(&["Input/output error", "Read-only file system"]),
+            Fault::FlipSegment if !bit_flips::has_checked_crcs(testbed).await => false,
             Fault::FlipSegment | Fault::FlipLog | Fault::FlipRocksdb => {
                 self.bit_flips > 0 && has_logged(&["damaged", "corrupt", "Corruption"])
             }

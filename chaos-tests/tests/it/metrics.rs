@@ -39,6 +39,9 @@ async fn every_family_has_a_help_text() {
         assert_eq!(client.get(&path).await.unwrap(), Some(bytes), "{path}");
         assert_eq!(client.delete(&path).await, Outcome::Acknowledged, "{path}");
     }
+    let passed = client.counter_of("skep_chunk_fast_checks_total", "passed").await.unwrap();
+    let is_encrypted = std::env::var_os("SKEP_TEST_ENCRYPT").is_some();
+    assert_eq!(passed == 0, is_encrypted, "downloads rely on CRCs, unless it is encrypted");
     for client in cluster.clients() {
         let text = client.metrics().await.unwrap();
         assert_documented(&text);

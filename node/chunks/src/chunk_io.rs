@@ -12,6 +12,7 @@
 //! - Memory use stays within the budget ([`memory`]).
 //! - An instance that a record may reference is never deleted ([`owned_instances`]).
 
+mod fast_checksum;
 mod groups;
 pub mod limits;
 mod memory;
@@ -35,6 +36,7 @@ use tokio_util::task::TaskTracker;
 use crate::chunk_rpc::ShardTransport;
 use crate::cluster_map::ClusterMaps;
 use crate::device_health::DeviceHealth;
+use read::content_reader::ChunkCheck;
 use write::instance_ids::InstanceIds;
 
 pub use groups::Groups;
@@ -78,6 +80,7 @@ struct ChunkIoContext {
     background: TaskTracker,
     damages: mpsc::Sender<Damage>,
     times: Times,
+    is_encrypted: bool,
     read_times: read::read_times::ReadTimes,
     /// Allows only one search for wrong shards (valid checksums, but the wrong bytes) at a time.
     searches: tokio::sync::Mutex<()>,
@@ -176,6 +179,8 @@ pub struct ChunksOptions {
     pub damages: mpsc::Sender<Damage>,
     /// The timeouts for slow clients and devices.
     pub times: Times,
+    /// True if the cluster is encrypted at rest.
+    pub is_encrypted: bool,
 }
 
 impl Chunks {
@@ -195,6 +200,7 @@ impl Chunks {
             background: TaskTracker::new(),
             damages: options.damages,
             times: options.times,
+            is_encrypted: options.is_encrypted,
             read_times: read::read_times::ReadTimes::new(options.times.hedge_after),
             searches: tokio::sync::Mutex::default(),
             borrowing: tokio::sync::Mutex::default(),
@@ -279,7 +285,11 @@ impl ChunkIo for Chunks {
     }
 
     fn read(&self, request: ReadRequest) -> ByteStream {
-        read::content_reader::read(Arc::clone(&self.shared), request)
+        read::content_reader::read(Arc::clone(&self.shared), request, ChunkCheck::Blake3)
+    }
+
+    fn read_for_client(&self, request: ReadRequest) -> ByteStream {
+        read::content_reader::read(Arc::clone(&self.shared), request, ChunkCheck::Fast)
     }
 }
 

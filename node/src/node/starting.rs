@@ -319,6 +319,7 @@ impl StartingNode {
             budget_bytes: base.config.memory.files_bytes(),
             collection: base.config.collection,
             healing_grace: base.config.healing_grace,
+            is_encrypted: base.disk_key.is_some(),
         };
         let storage = Storage::start(options, &self.metadata, &self.tasks).await;
         storage.map_err(|error| {

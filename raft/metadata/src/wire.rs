@@ -32,6 +32,7 @@ impl From<&meta::v1::StoredChunk> for meta::v1::ChunkRecord {
             key_version: stored.key_version,
             contents: 0,
             blake3: stored.blake3.clone(),
+            crc64: stored.crc64,
             below_profile: stored.below_profile,
             harmless: stored.harmless,
             nonce: stored.nonce.clone(),

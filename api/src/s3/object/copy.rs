@@ -17,7 +17,7 @@ use crate::s3::call::Call;
 use crate::s3::checksum::{Algorithm, ObjectChecksum, with_checksum};
 use crate::s3::failure::{S3Failure, S3Result, refuse};
 use crate::s3::{Address, version_id, xml};
-use crate::service::content::OpenRequest;
+use crate::service::content::{Destination, OpenRequest};
 
 pub(in crate::s3) const SOURCE: &str = "x-amz-copy-source";
 
@@ -39,7 +39,8 @@ pub(in crate::s3) async fn object(call: &Call) -> S3Result {
     }
     write.extras.properties.multipart_etag.clear();
     let size = source.size();
-    let payload = Payload::new(source.read(&caller, 0, size).await?, Some(size));
+    let bytes = source.read(&caller, 0, size, Destination::Cluster).await?;
+    let payload = Payload::new(bytes, Some(size));
     let payload = wanted.into_iter().fold(payload, Payload::computing);
     Ok(copied(headers, write.store(call, payload).await?, String::new()))
 }

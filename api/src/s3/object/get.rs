@@ -23,6 +23,7 @@ use crate::s3::call::{Call, number, set_header};
 use crate::s3::checksum::{ObjectChecksum, with_checksum};
 use crate::s3::failure::{S3Failure, S3Result, refuse};
 use crate::s3::{object_lock, xml};
+use crate::service::content::Destination;
 
 const ATTRIBUTES: [&str; 5] = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"];
 
@@ -60,7 +61,7 @@ pub(in crate::s3) async fn object(call: &Call) -> S3Result {
     let body = if call.method == Method::HEAD {
         Body::empty()
     } else {
-        Body::from_stream(object.read(&call.caller, offset, length).await?)
+        Body::from_stream(object.read(&call.caller, offset, length, Destination::Client).await?)
     };
     Ok(response_of(status, headers, body))
 }

@@ -18,6 +18,7 @@ use crate::s3::call::{Call, set_header};
 use crate::s3::checksum::{Algorithm, hex, kind_name, with_checksum};
 use crate::s3::failure::{S3Failure, S3Result, refuse};
 use crate::s3::{object_lock, xml};
+use crate::service::content::Destination;
 use crate::service::content::multipart::{
     self, Multipart, MultipartId, MultipartOptions, PartRecord,
 };
@@ -81,7 +82,8 @@ pub(in crate::s3) async fn copy_part(call: &Call) -> S3Result {
     let source = copy::open_source(call).await?;
     let headers = copy::source_header(call, &source);
     let (offset, length) = copied_range(call.header("x-amz-copy-source-range"), source.size())?;
-    let payload = Payload::new(source.read(&call.caller, offset, length).await?, Some(length));
+    let bytes = source.read(&call.caller, offset, length, Destination::Cluster).await?;
+    let payload = Payload::new(bytes, Some(length));
     let payload = algorithm_of(&upload).into_iter().fold(payload, Payload::computing);
     let part = store(call, &upload, number, payload).await?;
     let result = CopyPartResult {

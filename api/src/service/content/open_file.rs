@@ -39,6 +39,15 @@ impl OpenRequest {
     }
 }
 
+/// The receiver of a file's bytes, which decides how they are verified.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Destination {
+    /// The body of an answer.
+    Client,
+    /// Another file, or any other use within the cluster.
+    Cluster,
+}
+
 /// A file that is open for reading.
 #[derive(Debug)]
 pub struct OpenFile {
@@ -175,7 +184,7 @@ impl OpenFile {
         context: &RequestContext,
     ) -> Result<ByteStream, Failure> {
         self.prepare_download(offset, length, context).await?;
-        Ok(self.into_stream(offset, length, context))
+        Ok(self.into_stream(offset, length, Destination::Cluster, context))
     }
 
     /// Does the part of [`OpenFile::read`] that can wait. Its future holds no copy of the file.
@@ -196,16 +205,15 @@ impl OpenFile {
         Ok(())
     }
 
-    /// Like [`OpenFile::read`], but does not count a download. This is for bytes that are not sent
-    /// to the client, or that belong to an archive which was counted already.
-    pub(crate) async fn read_uncounted(
+    /// Streams a range into an archive for a client, whose download was counted already.
+    pub(crate) async fn read_for_archive(
         mut self,
         offset: u64,
         length: u64,
         context: &RequestContext,
     ) -> Result<ByteStream, Failure> {
         self.cover(offset, length, context).await?;
-        Ok(self.into_stream(offset, length, context))
+        Ok(self.into_stream(offset, length, Destination::Client, context))
     }
 
     async fn cover(
@@ -237,6 +245,7 @@ impl OpenFile {
         self,
         offset: u64,
         length: u64,
+        destination: Destination,
         context: &RequestContext,
     ) -> ByteStream {
         let datasource = self.proof.subject().datasource();
@@ -248,14 +257,18 @@ impl OpenFile {
             return Box::pin(stream::empty());
         }
         let reader = crate::request::account::bytes();
-        let bytes = self.service.chunks().read(ReadRequest {
+        let request = ReadRequest {
             datasource,
             reader,
             connection: context.connection.clone(),
             first: self.first,
             offset,
             length,
-        });
+        };
+        let bytes = match destination {
+            Destination::Client => self.service.chunks().read_for_client(request),
+            Destination::Cluster => self.service.chunks().read(request),
+        };
         with_rights_checks(bytes, self.service, self.proof, &self.entry, context.clone())
     }
 

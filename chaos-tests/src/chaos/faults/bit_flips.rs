@@ -1,4 +1,4 @@
-//! Flips bits in a node's files. Each function returns the number of bits that it has flipped.
+//! Flips bits in a node's files, and returns how many it has flipped.
 //!
 //! Only bytes other than zero are chosen, because holes and padding hold no data.
 
@@ -12,7 +12,7 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
-use crate::chaos::testbed::Host;
+use crate::chaos::testbed::{Host, Testbed};
 use crate::chaos::text;
 
 const SEGMENT_FLIPS: usize = 100;
@@ -23,6 +23,17 @@ const TRIES_MAX: usize = 100_000;
 pub(super) fn in_segments(host: &Host, random: &mut StdRng) -> Result<u64, String> {
     let files = files_below(&host.device_folder(), &[".seg"]);
     flip(&files, SEGMENT_FLIPS, random).map_err(text)
+}
+
+/// Returns true if downloads rely on the CRC-64 of chunks, unless the cluster must not.
+pub(super) async fn has_checked_crcs(testbed: &Testbed) -> bool {
+    for host in testbed.hosts.iter().filter(|_| !testbed.is_encrypted) {
+        let passed = host.client.counter_of("skep_chunk_fast_checks_total", "passed").await;
+        if passed.is_ok_and(|count| count > 0) {
+            return true;
+        }
+    }
+    testbed.is_encrypted
 }
 
 /// Corrupts the Raft log. Kills the node first, because only a starting node reads its whole log.

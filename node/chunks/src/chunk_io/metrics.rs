@@ -12,6 +12,8 @@ pub const AGAIN: &str = "again";
 pub const DEGRADED_READS: &str = "skep_degraded_chunk_reads_total";
 /// Reads that requested an extra shard because one was slow.
 pub const HEDGED_READS: &str = "skep_hedged_chunk_reads_total";
+/// Whole chunks that downloads compared with their CRC-64, by `result` (passed, failed).
+pub(crate) const FAST_CHECKS: &str = "skep_chunk_fast_checks_total";
 /// Chunks stored.
 pub const CHUNKS_STORED: &str = "skep_chunks_stored_total";
 /// Chunks stored in a smaller erasure code than the profile's.
@@ -49,6 +51,10 @@ pub fn describe() {
     metrics::describe_counter!(
         CHUNKS_REPAIRED,
         "chunks repaired, moved or re-encoded by this node"
+    );
+    metrics::describe_counter!(
+        FAST_CHECKS,
+        "whole chunks that downloads compared with their CRC-64, by result"
     );
     metrics::describe_counter!(CHUNKS_STORED, "chunks written to devices by this node");
     metrics::describe_counter!(

@@ -1,6 +1,7 @@
 //! Tests for reading and writing contents, with fake devices and metadata groups.
 
 mod collecting;
+mod downloading;
 mod full_clusters;
 mod local_group;
 mod losing;

@@ -8,6 +8,7 @@
 //! - For part of a chunk, the device and the reader both verify every block's checksum.
 //! - A whole chunk is verified against its BLAKE3 hash. On a mismatch, it is read again with block
 //!   checksums, and then other combinations of shards are tried ([`shard_search`]).
+//!   Only a download may accept it by its CRC-64 instead ([`fast_checksum`]).
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ use super::range_read::RangeRead;
 use super::shard_search;
 use crate::chunk_io::limits::{METADATA_DEADLINE, REFETCHES_MAX};
 use crate::chunk_io::write::encoded::run_vector_pass;
-use crate::chunk_io::{ChunkIoContext, instance_id, instance_record};
+use crate::chunk_io::{ChunkIoContext, fast_checksum, instance_id, instance_record};
 use crate::cluster_map::code;
 
 /// An error from reading a range of a chunk.
@@ -121,16 +122,18 @@ impl ChunkSource {
 /// Reads `range`, which must be within the chunk, as one piece per data shard.
 ///
 /// If too few shards are found, refetches the record and retries if the shards have moved.
+/// A whole chunk that has the checksum `crc64` is returned without computing its BLAKE3.
 pub(crate) async fn read_range(
     shared: &Arc<ChunkIoContext>,
     datasource: DatasourceId,
     chunk: ChunkId,
     record: &meta::ChunkRecord,
     range: Range<usize>,
+    crc64: Option<u64>,
 ) -> Result<Vec<Bytes>, ChunkReadError> {
     let mut source = ChunkSource::of_record(datasource, chunk, record)?;
     for _ in 0..REFETCHES_MAX {
-        let missed = match read_pieces(shared, &source, range.clone()).await {
+        let missed = match read_pieces(shared, &source, range.clone(), crc64).await {
             Err(error @ ChunkReadError::TooFewShards { .. }) => error,
             other => return other,
         };
@@ -139,7 +142,7 @@ pub(crate) async fn read_range(
         };
         let now = ChunkSource::of_record(datasource, chunk, &record)?;
         if (now.instance, now.revision) == (source.instance, source.revision) {
-            return read_pieces(shared, &now.anywhere(shared), range).await.or(Err(missed));
+            return read_pieces(shared, &now.anywhere(shared), range, crc64).await.or(Err(missed));
         }
         source = now;
     }
@@ -176,13 +179,14 @@ pub(crate) async fn read_source(
     source: &ChunkSource,
     range: Range<usize>,
 ) -> Result<Bytes, ChunkReadError> {
-    Ok(read_pieces(shared, source, range).await?.concat().into())
+    Ok(read_pieces(shared, source, range, None).await?.concat().into())
 }
 
 async fn read_pieces(
     shared: &Arc<ChunkIoContext>,
     source: &ChunkSource,
     range: Range<usize>,
+    crc64: Option<u64>,
 ) -> Result<Vec<Bytes>, ChunkReadError> {
     if range != (0..source.length) {
         return RangeRead::new(shared, source, range, BlockCheck::Verify).run().await;
@@ -191,6 +195,10 @@ async fn read_pieces(
     // does not match, read again with checksums to find the damaged shard.
     for check in [BlockCheck::Skip, BlockCheck::Verify] {
         let pieces = RangeRead::new(shared, source, range.clone(), check).run().await?;
+        // This pass is too short to be worth a blocking thread.
+        if crc64.is_some_and(|expected| fast_checksum::matches(expected, &pieces)) {
+            return Ok(pieces);
+        }
         let expected = source.blake3;
         let verify = move || expected.matches(&pieces).then_some(pieces);
         if let Some(pieces) = run_vector_pass(source.length, verify).await {

@@ -33,7 +33,7 @@ use crate::chunk_io::limits::{
     READ_AHEAD_CHUNKS, SMALL_REQUEST_BYTES_MAX,
 };
 use crate::chunk_io::memory::{ReadPart, User, charged};
-use crate::chunk_io::{ChunkIoContext, instance_id};
+use crate::chunk_io::{ChunkIoContext, fast_checksum, instance_id};
 
 /// A task that is aborted on drop.
 struct AbortOnDropTask<T>(JoinHandle<T>);
@@ -74,8 +74,17 @@ enum ClientPace {
     Stalled,
 }
 
+/// The checksum by which a read accepts a whole chunk.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ChunkCheck {
+    Blake3,
+    /// The CRC-64 where there is one, and else BLAKE3.
+    Fast,
+}
+
 struct ContentRead {
     shared: Arc<ChunkIoContext>,
+    check: ChunkCheck,
     datasource: DatasourceId,
     reader: User,
     connection: Option<ClientConnection>,
@@ -111,13 +120,18 @@ struct StreamConsumer {
 }
 
 /// Streams a range.
-pub(crate) fn read(shared: Arc<ChunkIoContext>, request: ReadRequest) -> ByteStream {
+pub(crate) fn read(
+    shared: Arc<ChunkIoContext>,
+    request: ReadRequest,
+    check: ChunkCheck,
+) -> ByteStream {
     let ReadRequest { datasource, reader, connection, first, offset, length } = request;
     if first.is_inlined {
         return Box::pin(stream::iter(inlined(&first.inlined, offset, length)));
     }
     let reading = ContentRead {
         shared,
+        check,
         datasource,
         reader,
         connection,
@@ -332,8 +346,10 @@ impl ContentRead {
             self.chunk_offset = chunk_end;
         }
         let (shared, datasource) = (Arc::clone(&self.shared), self.datasource);
+        let is_fast = self.check == ChunkCheck::Fast && fast_checksum::is_used(&shared);
+        let crc64 = record.crc64.filter(|_| is_fast);
         let fetching = async move {
-            read_range(&shared, datasource, chunk, &record, range).await.map_err(|error| {
+            read_range(&shared, datasource, chunk, &record, range, crc64).await.map_err(|error| {
                 tracing::error!(%datasource, %error, "a chunk cannot be read");
                 BodyError::Unreadable(error.to_string())
             })

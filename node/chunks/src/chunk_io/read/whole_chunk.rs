@@ -39,7 +39,7 @@ impl Chunks {
         record: &meta::ChunkRecord,
     ) -> Result<Option<Bytes>, ChunkReadError> {
         let whole = 0..record.length as usize;
-        let error = match read_range(&self.shared, datasource, chunk, record, whole).await {
+        let error = match read_range(&self.shared, datasource, chunk, record, whole, None).await {
             Ok(pieces) => return Ok(Some(pieces.concat().into())),
             Err(error) => error,
         };
@@ -63,7 +63,7 @@ impl Chunks {
             return Err(RefillError::WrongBytes(chunk));
         }
         let instance = shared.ids.draw(shared.ids.registered().await.map_err(StoreError::from)?);
-        let plaintext = Plaintext { bytes, blake3 };
+        let plaintext = Plaintext { bytes, blake3, crc64: record.crc64 };
         let DurableChunk { chunk: mut new, owner } =
             store_as(Arc::clone(shared), datasource, chunk, instance, plaintext).await?;
         // A write may leave its slowest shard behind, but a replacement must be complete.

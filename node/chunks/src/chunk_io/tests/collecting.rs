@@ -30,6 +30,7 @@ pub(super) fn gateway(rig: &Rig, group: &Arc<LocalGroup>) -> Chunks {
         budget_bytes: 64 << 20,
         damages: mpsc::channel(1).0,
         times: Times { grace: Duration::from_secs(2), ..Times::default() },
+        is_encrypted: false,
     })
 }
 

@@ -11,7 +11,7 @@ use super::rig::{DATASOURCE, DeviceFault, Rig, Settings, instance_of, large, rea
 use crate::chunk_io::Times;
 
 /// Returns settings that effectively disable hedging.
-fn without_hedging() -> Settings {
+pub(super) fn without_hedging() -> Settings {
     Settings {
         times: Times { hedge_after: Duration::from_secs(60), ..Times::default() },
         ..Settings::default()

@@ -283,11 +283,18 @@ pub(super) struct Settings {
     pub(super) profile: &'static str,
     pub(super) budget_bytes: usize,
     pub(super) times: Times,
+    pub(super) is_encrypted: bool,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { nodes: 4, profile: "2+1", budget_bytes: 64 << 20, times: Times::default() }
+        Self {
+            nodes: 4,
+            profile: "2+1",
+            budget_bytes: 64 << 20,
+            times: Times::default(),
+            is_encrypted: false,
+        }
     }
 }
 
@@ -359,6 +366,7 @@ impl Rig {
             budget_bytes: settings.budget_bytes,
             damages: sender,
             times: settings.times,
+            is_encrypted: settings.is_encrypted,
         });
         Self { chunks, devices, groups, maps, health, damages, set }
     }

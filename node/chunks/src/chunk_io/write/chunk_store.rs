@@ -52,11 +52,12 @@ pub enum StoreError {
     NotRegistered(#[from] NotRegistered),
 }
 
-/// A chunk to store, with its checksum.
+/// A chunk to store, with its checksums.
 #[derive(Clone, Debug)]
 pub(crate) struct Plaintext {
     pub(crate) bytes: Bytes,
     pub(crate) blake3: ChunkChecksum,
+    pub(crate) crc64: Option<u64>,
 }
 
 /// A durable chunk and the owner of its instance.
@@ -396,6 +397,7 @@ impl ChunkWrite {
             missing,
             key_version: 0,
             blake3: self.plaintext.blake3.to_bytes().into(),
+            crc64: self.plaintext.crc64,
             below_profile,
             harmless,
             nonce: Bytes::new(),

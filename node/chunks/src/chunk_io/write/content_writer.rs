@@ -34,7 +34,7 @@ use crate::chunk_io::limits::{
     SLOW_CHUNKS_IN_FLIGHT_MAX, UNREGISTERED_BYTES_MAX,
 };
 use crate::chunk_io::memory::FillOutcome;
-use crate::chunk_io::{ChunkIoContext, content_command};
+use crate::chunk_io::{ChunkIoContext, content_command, fast_checksum};
 
 /// Stores a body and returns its content, ready to be committed.
 pub(crate) async fn write(
@@ -117,8 +117,13 @@ impl ContentWrite {
             let cut = self.next_cut(&mut body).await?;
             self.size += u64::try_from(cut.bytes.len()).expect("usize fits u64");
             self.check_length(cut.last)?;
+            let is_inline = cut.last && !self.request.is_part && self.is_inline();
+            // The CRC comes first, so that it never vouches for bytes that changed in memory after
+            // they were hashed.
+            let crc64 = (!is_inline && fast_checksum::is_used(&self.shared))
+                .then(|| fast_checksum::of(std::slice::from_ref(&cut.bytes)));
             let blake3 = self.hashes.update(&cut.bytes).await;
-            if cut.last && !self.request.is_part && self.is_inline() {
+            if is_inline {
                 let nothing = OwnedInstances::new(&self.shared);
                 // Copy the bytes so that the metadata does not hold on to the request's memory.
                 let inlined = Bytes::copy_from_slice(&cut.bytes);
@@ -131,7 +136,7 @@ impl ContentWrite {
             }
             let last = cut.last;
             if !cut.bytes.is_empty() {
-                self.begin_chunk(Plaintext { bytes: cut.bytes, blake3 });
+                self.begin_chunk(Plaintext { bytes: cut.bytes, blake3, crc64 });
             }
             while self.in_flight.len() >= if last { 1 } else { self.chunks_in_flight_max() } {
                 self.finish_chunk().await?;

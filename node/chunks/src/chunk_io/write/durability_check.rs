@@ -217,7 +217,7 @@ pub(crate) async fn rewrite_chunk(
         datasource,
         chunk,
         instance,
-        Plaintext { bytes, blake3: source.blake3 },
+        Plaintext { bytes, blake3: source.blake3, crc64: record.crc64 },
     )
     .await
 }

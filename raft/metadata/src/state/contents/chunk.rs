@@ -304,8 +304,8 @@ pub(crate) fn replace(
 ) -> Result<(), StateError> {
     // `new_instances` has rejected a re-encoding that presents the current instance as new.
     assert_ne!(named.stored.instance, record.instance, "the live instance would be deleted");
-    let ChunkRecord { contents, recorded_at, .. } = *record;
-    let replacing = ChunkRecord { contents, recorded_at, ..ChunkRecord::from(named.stored) };
+    let ChunkRecord { contents, recorded_at, crc64, .. } = *record;
+    let replacing = ChunkRecord { contents, recorded_at, crc64, ..ChunkRecord::from(named.stored) };
     uncount(transaction, record)?;
     count(transaction, &replacing)?;
     repair_queue::put_placed(transaction, named.chunk, replacing)?;
@@ -326,6 +326,7 @@ fn as_stored(chunk: ChunkId, record: &ChunkRecord) -> StoredChunk {
         missing: record.missing,
         key_version: record.key_version,
         blake3: record.blake3.clone(),
+        crc64: record.crc64,
         below_profile: record.below_profile,
         harmless: record.harmless,
         nonce: record.nonce.clone(),

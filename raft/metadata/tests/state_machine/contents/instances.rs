@@ -195,6 +195,20 @@ fn every_command_with_a_new_instance_begun_before_the_horizon_is_refused() {
 }
 
 #[test]
+fn a_reencoding_neither_drops_nor_changes_the_fast_checksum() {
+    for first in [Some(7), None] {
+        let mut group = Group::datasource_at(skep_metadata::level::Level::FIVE);
+        let instance = |number, crc64| StoredChunk { crc64, ..stored(1, 5_000, number, 900) };
+        group.put_chunks("/a", &[instance(1, first)]).unwrap();
+        for (replaces, sent) in [(1, None), (2, Some(8))] {
+            group.content(reencoded(replaces, instance(replaces + 1, sent))).unwrap();
+            assert_eq!(record(&group, 1).unwrap().crc64, first);
+        }
+        group.check();
+    }
+}
+
+#[test]
 fn of_two_reencodings_one_is_refused() {
     let mut group = Group::datasource();
     group.put_chunks("/a", &[stored(1, 5_000, 1, 900)]).unwrap();
