@@ -46,10 +46,9 @@ impl WorkspaceAccess {
     /// Returns the access to the list of workspaces, which nobody can change.
     pub(super) fn of_list(caller: &Caller) -> Result<Self, Failure> {
         // Each new generation is greater than all earlier ones, in any group.
-        let newest = caller.view().groups()?.iter().map(|group| group.generation).max();
+        let newest = caller.view().newest_generation()?;
         // A client that has missed a switch of the layout must not delete the former home.
-        let fingerprint =
-            newest.unwrap_or_default().wrapping_add(caller.sync_folder().switched_at());
+        let fingerprint = newest.wrapping_add(caller.sync_folder().switched_at());
         let is_desktop = is_desktop(caller);
         let shows_file_ids = FileId::is_shown(caller, caller.sync_folder());
         Ok(Self {

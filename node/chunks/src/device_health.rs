@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::choose::DeviceFailure;
-use skep_placement::ids::{DeviceId, NodeId};
+use skep_placement::ids::{DatasourceId, DeviceId, NodeId};
 use tokio_util::sync::CancellationToken;
 
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
@@ -33,6 +33,9 @@ const SLOW_AFTER_MIN: Duration = Duration::from_secs(1);
 /// The average time of a sync from which a disk is treated as a hard disk.
 const SLOW_SYNC_MICROS_MIN: u64 = 5_000;
 
+/// The room of datasources, by the index of the cluster map from which it was estimated.
+pub(crate) type RoomEstimates = Mutex<BTreeMap<(u64, DatasourceId), Option<u64>>>;
+
 #[derive(Debug, Default)]
 struct HealthState {
     failed: BTreeMap<DeviceId, DeviceFailure>,
@@ -40,6 +43,8 @@ struct HealthState {
     unwritable: BTreeSet<DeviceId>,
     slow_until: BTreeMap<DeviceId, Instant>,
     usage: BTreeMap<DeviceId, DeviceUsage>,
+    /// Replaced whenever `usage` changes.
+    rooms: Arc<RoomEstimates>,
     alive: BTreeMap<NodeId, bool>,
     answered_at: BTreeMap<NodeId, Instant>,
     latencies: Vec<Duration>,
@@ -143,6 +148,11 @@ impl DeviceHealth {
         self.state().usage.clone()
     }
 
+    /// Returns the estimates that have been made since the latest report.
+    pub(crate) fn rooms(&self) -> Arc<RoomEstimates> {
+        Arc::clone(&self.state().rooms)
+    }
+
     /// Returns, for each node, whether it answered its last ping.
     pub fn alive(&self) -> BTreeMap<NodeId, bool> {
         self.state().alive.clone()
@@ -180,6 +190,7 @@ impl DeviceHealth {
         let failed = report.iter().filter(|usage| usage.condition() == DeviceCondition::Failed);
         state.unwritable.extend(failed.map(|usage| DeviceId(usage.device)));
         state.usage.extend(report.into_iter().map(|usage| (DeviceId(usage.device), usage)));
+        state.rooms = Arc::default();
     }
 
     /// Pings every node once and records the state of its devices.

@@ -200,6 +200,13 @@ impl SystemView {
         self.all::<GroupKey>(&[])
     }
 
+    /// Returns the greatest generation of any group.
+    pub fn newest_generation(&self) -> Result<u64, StateError> {
+        memo::read_once(&self.decoded.generation, || {
+            Ok(self.groups()?.iter().map(|group| group.generation).max().unwrap_or_default())
+        })
+    }
+
     /// Looks up a pool by id.
     pub fn pool(&self, pool: PoolId) -> Result<Option<PoolRecord>, StateError> {
         self.one(&PoolKey { pool })

@@ -51,6 +51,7 @@ pub(crate) struct DecodedRecords {
     pub(crate) scanner: OnceLock<Option<ScannerSettings>>,
     pub(crate) has_restricted_entries: OnceLock<bool>,
     pub(super) is_indexed: OnceLock<bool>,
+    pub(super) generation: OnceLock<u64>,
     pub(super) level: OnceLock<Level>,
     pub(super) index: OnceLock<u64>,
     pub(super) stamp: OnceLock<u64>,

@@ -1,5 +1,7 @@
 //! Estimates how much the devices of a datasource can still store, from their latest reports.
 
+use std::sync::PoisonError;
+
 use skep_placement::ids::DatasourceId;
 use skep_placement::profile::{FailureDomain, Profile};
 
@@ -14,6 +16,13 @@ pub(crate) fn of_datasource(
     health: &DeviceHealth,
     datasource: DatasourceId,
 ) -> Option<u64> {
+    // An estimate reads every device, and each sync client asks for one.
+    let rooms = health.rooms();
+    let mut rooms = rooms.lock().unwrap_or_else(PoisonError::into_inner);
+    *rooms.entry((map.index, datasource)).or_insert_with(|| estimate(map, health, datasource))
+}
+
+fn estimate(map: &ClusterMap, health: &DeviceHealth, datasource: DatasourceId) -> Option<u64> {
     let datasource = map.datasources.get(&datasource)?;
     let mut scheme = map.pools.get(&datasource.pool)?.scheme;
     let code = scheme.profile.code;

@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::choose::DeviceFailure;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, InstanceId};
 use skep_placement::repair_plan::RepairPlan;
 
@@ -68,7 +67,9 @@ pub(crate) async fn check_stored(
     datasource: DatasourceId,
     chunks: &mut [DurableChunk],
 ) -> Result<(), StoreError> {
-    let out = out_of_service(shared);
+    // Every upload comes here, so only its own devices are examined.
+    let devices = chunks.iter().flat_map(|stored| &stored.chunk.devices);
+    let out = out_among(shared, devices.map(|id| DeviceId(*id)));
     if out.is_empty() {
         return Ok(());
     }
@@ -166,19 +167,12 @@ async fn check_recorded(
 
 /// Returns the devices that are currently unreadable.
 pub(crate) fn out_of_service(shared: &ChunkIoContext) -> BTreeSet<DeviceId> {
+    out_among(shared, shared.maps.current().view.devices().map(|device| device.id))
+}
+
+fn out_among(shared: &ChunkIoContext, ids: impl Iterator<Item = DeviceId>) -> BTreeSet<DeviceId> {
     let map = shared.maps.current();
-    let lost = map
-        .view
-        .devices()
-        .filter(|device| !map.view.state(device.id).is_readable())
-        .map(|device| device.id);
-    let down = shared
-        .health
-        .failures()
-        .into_iter()
-        .filter(|(_, failure)| *failure == DeviceFailure::Down)
-        .map(|(device, _)| device);
-    lost.chain(down).collect()
+    ids.filter(|id| !map.view.state(*id).is_readable() || !shared.health.answers(*id)).collect()
 }
 
 /// Returns a bit mask of the shards on devices in `out`, or `None` if the other shards still form a
