@@ -75,7 +75,8 @@ fn promises(versions: &[String]) -> StudyTable {
         title: "What each store does",
         legend: "Whether a store, as it is set up here, syncs a write before it answers, and \
                  encrypts the traffic\nbetween its nodes. Clients use plain HTTP. In the rows \
-                 with TLS, all stores encrypt every hop,\nand Garage has nginx in front of each node.",
+                 with TLS, all stores encrypt every hop,\nand Garage has nginx in front of \
+                 each node.",
         header: vec!["store", "redundancy", "syncs", "encrypts"],
         lines,
     }
