@@ -26,6 +26,7 @@ use crate::service::Service;
 mod as_text;
 mod calls;
 mod disk_room;
+mod first_pass;
 mod follower;
 mod gateway;
 mod group_index;

@@ -5,8 +5,10 @@
 
 mod backup_reads;
 mod caller;
+mod crowd;
 mod files;
 mod findings;
+mod indexing;
 mod journal;
 mod people;
 mod progress;
@@ -27,6 +29,7 @@ use crate::study::Study;
 const FILES_DEFAULT: u64 = 200_000;
 const PEOPLE_DEFAULT: u64 = 500;
 const FILES_PER_CHANGE: u64 = 20;
+const FILES_PER_MEMBER: u64 = 100;
 /// The aim for work that has to touch every file.
 const LINEAR_AIM: f64 = 12.0;
 /// The aim for what should not depend on the size.
@@ -44,14 +47,16 @@ enum SizePhase {
     Rebuild,
     Sweep,
     Memory,
+    Index,
     Search,
+    Pages,
     Undo,
     UndoMemory,
 }
 
 /// The rows that restart their clusters with other settings come late. The search is last, because
 /// its index takes longer to build than the import.
-const ROWS: [(&str, Stock, SizePhase); 13] = [
+const ROWS: [(&str, Stock, SizePhase); 15] = [
     ("files/import", Stock::Files, SizePhase::Import),
     ("files/requests", Stock::Files, SizePhase::Requests),
     ("files/backup", Stock::Files, SizePhase::Backup),
@@ -60,7 +65,9 @@ const ROWS: [(&str, Stock, SizePhase); 13] = [
     ("files/rebuild", Stock::Files, SizePhase::Rebuild),
     ("files/sweep", Stock::Files, SizePhase::Sweep),
     ("files/memory", Stock::Files, SizePhase::Memory),
+    ("files/index", Stock::Files, SizePhase::Index),
     ("files/search", Stock::Files, SizePhase::Search),
+    ("members/pages", Stock::Members, SizePhase::Pages),
     ("people/requests", Stock::People, SizePhase::Requests),
     ("people/memory", Stock::People, SizePhase::Memory),
     ("changes/undo", Stock::Changes, SizePhase::Undo),
@@ -82,8 +89,12 @@ pub(crate) async fn study(options: &RunOptions, rows: &[String]) -> Result<Study
     let mut fillings = Vec::new();
     let mut failures = Vec::new();
     let mut finished = Vec::new();
-    for (stock, size) in [(Stock::Files, files), (Stock::People, people), (Stock::Changes, changes)]
-    {
+    for (stock, size) in [
+        (Stock::Files, files),
+        (Stock::Members, (files / FILES_PER_MEMBER).next_multiple_of(files::PER_FOLDER)),
+        (Stock::People, people),
+        (Stock::Changes, changes),
+    ] {
         let mut pair = SitePair::new(options, stock, size);
         for (name, _, phase) in ROWS.into_iter().filter(|(_, of, _)| *of == stock) {
             let Some(place) = rows.iter().position(|row| row == name) else { continue };
@@ -122,6 +133,8 @@ async fn measure(phase: SizePhase, pair: &mut SitePair<'_>) -> Result<Vec<SizeCo
     let cost = match phase {
         SizePhase::Requests => return requests::costs(pair).await,
         SizePhase::Sweep => return upkeep::sweep(pair).await,
+        SizePhase::Index => return indexing::costs(pair).await,
+        SizePhase::Pages => return crowd::costs(pair).await,
         SizePhase::Import => {
             let seconds = pair.fillings()?.map(|filling| vec![filling.seconds]);
             pair.cost("import", CostUnit::Seconds, LINEAR_AIM, seconds)

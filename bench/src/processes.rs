@@ -39,6 +39,15 @@ pub fn counters(pids: &[u32]) -> Counters {
     sum
 }
 
+/// Returns the bytes that the processes have read from files, also through the page cache.
+pub(crate) fn read_bytes(pids: &[u32]) -> u64 {
+    let of = |pid: &u32| {
+        let io = fs::read_to_string(format!("/proc/{pid}/io")).ok()?;
+        io.lines().find_map(|line| line.strip_prefix("rchar:"))?.trim().parse::<u64>().ok()
+    };
+    pids.iter().filter_map(of).sum()
+}
+
 /// Returns the user and system time of each process.
 pub(crate) fn cpu_seconds_of_each(pids: &[u32]) -> Vec<f64> {
     pids.iter().map(|pid| counters(&[*pid]).cpu_seconds).collect()

@@ -26,6 +26,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use super::disk_room::IndexRoom;
+use super::first_pass::FirstPass;
 use super::index::{IndexUpdate, SearchIndex};
 use super::index_task::IndexTask;
 use super::rescan_queue::RescanQueue;
@@ -45,6 +46,9 @@ struct IndexedUntil {
     small: RescanQueue,
     #[serde(default)]
     large: RescanQueue,
+    /// The number of entries that the build of the index has yet to list, as an estimate.
+    #[serde(default)]
+    unlisted: u64,
 }
 
 /// The choice between the two queues, which keep small folders from waiting for large ones. Every
@@ -82,6 +86,7 @@ pub(super) struct FeedFollower {
     task: IndexTask,
     index: Arc<SearchIndex>,
     position: Option<IndexedUntil>,
+    first_pass: FirstPass,
     pending: Vec<IndexUpdate>,
     pending_bytes: usize,
     /// The turn among the node's indexes, which is held while updates are pending.
@@ -105,6 +110,7 @@ impl FeedFollower {
             task,
             index,
             position,
+            first_pass: FirstPass::default(),
             pending: Vec::new(),
             pending_bytes: 0,
             turn: None,
@@ -116,6 +122,12 @@ impl FeedFollower {
     /// Returns the number of folders that are queued for a rescan.
     pub(super) fn rescans(&self) -> usize {
         self.position.as_ref().map_or(0, |until| until.small.len() + until.large.len())
+    }
+
+    /// Returns the number of entries that a build has left, or else that of the queued folders.
+    fn backlog(&self) -> usize {
+        let unlisted = self.position.as_ref().map_or(0, |until| until.unlisted);
+        self.rescans().max(usize::try_from(unlisted).unwrap_or(usize::MAX))
     }
 
     /// Returns the time until the next catch-up, unless somebody searches.
@@ -152,9 +164,25 @@ impl FeedFollower {
             self.rescan_slice(&tree, RescanSize::Large).await
         };
         let result = round.await;
-        self.queued.set(self.rescans());
-        self.commit().await?;
+        if self.rescans() == 0 {
+            self.first_pass.end();
+            if let Some(until) = &mut self.position {
+                until.unlisted = 0;
+            }
+        }
+        self.queued.set(self.backlog());
+        if result.is_err() || !self.can_commit_later() {
+            self.commit().await?;
+        }
         result
+    }
+
+    /// Returns true if only a few slices of the first pass are pending. Each commit opens all
+    /// segments again, and adds one that has to be merged.
+    fn can_commit_later(&self) -> bool {
+        self.first_pass.is_running()
+            && self.committed_at.is_some_and(|at| at.elapsed() < limits::FIRST_PASS_COMMIT_INTERVAL)
+            && self.pending.iter().all(|update| matches!(update, IndexUpdate::Add(_)))
     }
 
     fn tree(&self) -> TreeReader {
@@ -179,7 +207,7 @@ impl FeedFollower {
             let changes =
                 changes.filter(|(_, change)| affects_search(change) && !is_staged(change));
             let changes: Vec<(u64, ChangeRecord)> = changes.collect();
-            self.queued.set(changes.len() + self.rescans());
+            self.queued.set(changes.len() + self.backlog());
             for some in changes.chunks(limits::READS_AT_ONCE) {
                 let updates =
                     try_join_all(some.iter().map(|(_, change)| tree.update(change))).await?;
@@ -187,6 +215,7 @@ impl FeedFollower {
                     if let IndexUpdate::Put(folder) = &update
                         && self.position().needs_rescan(*index, change)
                     {
+                        self.first_pass.end();
                         self.position().small.add(&folder.hit.chain);
                     }
                     self.push(update).await?;
@@ -207,6 +236,7 @@ impl FeedFollower {
         tree: &TreeReader,
         page: &ChangesPage,
     ) -> Result<(), IndexingError> {
+        let root = tree.locate(EntryId::ROOT).await?;
         self.position = None;
         if self.index.stored_documents() > 0 || !self.pending.is_empty() {
             self.push(IndexUpdate::Remove(tree.key(EntryId::ROOT))).await?;
@@ -215,10 +245,12 @@ impl FeedFollower {
             generation: page.generation,
             index: page.end_index,
             sub: u32::MAX,
+            unlisted: root.map_or(0, |(root, _)| descendants_of(&root)),
             ..IndexedUntil::default()
         };
         until.small.add(&[EntryId::ROOT]);
         self.position = Some(until);
+        self.first_pass.begin();
         Ok(())
     }
 
@@ -244,6 +276,10 @@ impl FeedFollower {
             {
                 until.large.add(&chain);
                 until.small.finish_page(Vec::new());
+                // A folder that has grown between its pages is listed again from its start.
+                if !after.is_empty() {
+                    self.first_pass.end();
+                }
             } else if !until.queue(size).start_above(&ancestors) {
                 cost += self.rescan_page(tree, size, &chain, &after).await?;
             }
@@ -266,7 +302,9 @@ impl FeedFollower {
         };
         for some in page.entries.chunks(limits::READS_AT_ONCE) {
             for entry in join_all(some.iter().map(|entry| tree.describe(entry, chain))).await {
-                self.push(IndexUpdate::Put(entry)).await?;
+                let is_new = self.first_pass.lacks(entry.hit.key.entry);
+                let update = if is_new { IndexUpdate::Add(entry) } else { IndexUpdate::Put(entry) };
+                self.push(update).await?;
             }
         }
         let rest =
@@ -275,6 +313,7 @@ impl FeedFollower {
         let below = below.map(|entry| (entry_id(entry), String::new()));
         let until = self.position();
         until.queue(size).finish_page(rest.into_iter().chain(below).collect());
+        until.unlisted = until.unlisted.saturating_sub(page.entries.len() as u64);
         if !after.is_empty() {
             until.listed_at = listed_at;
         }
@@ -300,6 +339,9 @@ impl FeedFollower {
         if self.turn.is_none() {
             self.wait_for_room().await?;
             self.turn = Arc::clone(&self.task.search.writers).acquire_owned().await.ok();
+        }
+        if let IndexUpdate::Put(entry) = &update {
+            self.first_pass.note(entry.hit.key.entry);
         }
         self.pending_bytes += update.size_bytes();
         self.pending.push(update);

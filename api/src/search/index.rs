@@ -127,9 +127,11 @@ pub(super) struct IndexedEntry {
     pub(super) account: TextAccount,
 }
 
-/// One change to the index. Repeating it has no further effect.
+/// One change to the index.
 #[derive(Debug)]
 pub(super) enum IndexUpdate {
+    /// Adds an entry that the index lacks, which saves looking for it in every segment.
+    Add(Box<IndexedEntry>),
     Put(Box<IndexedEntry>),
     Remove(SubtreeKey),
 }
@@ -137,7 +139,7 @@ pub(super) enum IndexUpdate {
 impl IndexUpdate {
     /// Returns the memory that the update takes while it waits for the index's writer.
     pub(super) fn size_bytes(&self) -> usize {
-        let Self::Put(entry) = self else { return size_of::<Self>() };
+        let (Self::Add(entry) | Self::Put(entry)) = self else { return size_of::<Self>() };
         // The document has each of these in two fields. Names and tags also have marks, and may
         // have a second spelling.
         let words = 8 * (entry.name.len() + entry.tags.len()) + 2 * entry.text.len();
@@ -278,8 +280,10 @@ impl SearchIndex {
                     writer.delete_term(term_of(self.pieces_within, *key));
                     writer.delete_term(term_of(self.within, *key))
                 }
-                IndexUpdate::Put(entry) => {
-                    writer.delete_term(term_of(self.key, entry.hit.key));
+                IndexUpdate::Add(entry) | IndexUpdate::Put(entry) => {
+                    if matches!(update, IndexUpdate::Put(_)) {
+                        writer.delete_term(term_of(self.key, entry.hit.key));
+                    }
                     writer.run(self.documents(entry)?.into_iter().map(UserOperation::Add))?
                 }
             };

@@ -201,5 +201,11 @@ pub(super) const RESCAN_PAGE_COST: usize = 4;
 /// The cost after which a queue's rescans pause until the feeds have been read again.
 pub(super) const RESCAN_SLICE_COST: usize = 2_560;
 
+/// The time for which a new index collects the slices of its first pass for one commit.
+pub(super) const FIRST_PASS_COMMIT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The number of entries that may change during a first pass before it ends its shortcuts.
+pub(super) const FIRST_PASS_CHANGES_MAX: usize = 50_000;
+
 /// The maximum number of entries below a small folder. One slice is enough to rescan them.
 pub(super) const SMALL_FOLDER_ENTRIES_MAX: u64 = 500;

@@ -102,6 +102,8 @@ impl TextSource {
         let range = ContentQuery {
             path: Some(EntryPath::new(entry.entry.clone(), Vec::new())),
             version: entry.version.clone(),
+            // If the entry has this, no row is looked up by the file's random id.
+            content: entry.content,
             length,
             ..ContentQuery::default()
         };

@@ -96,7 +96,7 @@ pub(super) fn study(
         title,
         legend: "CPU is the processor time of all nodes. Requests go to random old files, and come \
                  from a user\nwho has nothing to do with the other people. Sweeps and backups \
-                 follow no change.",
+                 follow no change.\nThe larger folder of members has a hundred times the size.",
         header: vec!["more of: work", "the size", "ten times", "ratio", "at most", "aim"],
         lines: costs.iter().map(SizeCost::line).collect(),
     };

@@ -87,7 +87,7 @@ async fn add_rules(
     admin.json(Method::PUT, "/a/acl", &row).await.map(drop)
 }
 
-fn id_of(record: &Value) -> Result<String, Fault> {
+pub(super) fn id_of(record: &Value) -> Result<String, Fault> {
     let id = record["Uuid"].as_str().map(str::to_owned);
     id.ok_or_else(|| Fault::new(format!("an answer has no Uuid: {record}")))
 }

@@ -191,7 +191,7 @@ async fn first_puts(site: &KeptSite) -> Result<Vec<f64>, Fault> {
 }
 
 /// Searches through every node until the answers are complete. The first search builds the index.
-async fn build_index(site: &KeptSite) -> Result<(), Fault> {
+pub(super) async fn build_index(site: &KeptSite) -> Result<(), Fault> {
     loop {
         let user = signed_in(&site.cluster, LOGIN).await?;
         let mut is_complete = true;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::caller::PatientCaller;
 use super::findings::{CostUnit, SizeCost};
 use super::progress::{self, REPORT_INTERVAL};
-use super::{files, journal, people, requests, undo};
+use super::{crowd, files, journal, people, requests, undo};
 use crate::cli::RunOptions;
 use crate::cluster::BenchCluster;
 use crate::fault::Fault;
@@ -18,7 +18,6 @@ use crate::table::thousands;
 use crate::workload::as_f64;
 use crate::{output, work_folder};
 
-const FACTOR: u64 = 10;
 /// The room for a file or person in three replicas, with compactions and a backup.
 const ROOM_BYTES_EACH: u64 = 10_000;
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -32,15 +31,23 @@ pub(super) fn root(options: &RunOptions) -> PathBuf {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Stock {
     Files,
+    /// Files in a single folder.
+    Members,
     People,
     /// Files that are each changed once before an undo.
     Changes,
 }
 
 impl Stock {
+    /// Returns the size of the larger cluster, as a multiple of the smaller one's.
+    fn factor(self) -> u64 {
+        if self == Self::Members { 100 } else { 10 }
+    }
+
     fn word(self) -> &'static str {
         match self {
             Self::Files => "files",
+            Self::Members => "members",
             Self::People => "people",
             Self::Changes => "changes",
         }
@@ -110,7 +117,7 @@ impl<'a> SitePair<'a> {
             };
             journal::load(&self.filling_file(size)).map(|stored| stored.unwrap_or(empty))
         };
-        Ok([load(self.smaller_size)?, load(FACTOR * self.smaller_size)?])
+        Ok([load(self.smaller_size)?, load(self.stock.factor() * self.smaller_size)?])
     }
 
     /// Adds what the clusters lack. Each runs alone meanwhile, because the import is timed.
@@ -137,6 +144,10 @@ impl<'a> SitePair<'a> {
         people::add_user(&mut PatientCaller::new(side, 0), requests::LOGIN).await?;
         let (per_step, at_once) = match self.stock {
             Stock::Files | Stock::Changes => (files::PER_FOLDER, 24),
+            Stock::Members => {
+                crowd::prepare(side).await?;
+                (files::PER_FOLDER, 24)
+            }
             Stock::People => {
                 files::add_folder(side, 0).await?;
                 // Each change of rights makes the others in flight start again.
@@ -146,6 +157,7 @@ impl<'a> SitePair<'a> {
         let add = |step| async move {
             match self.stock {
                 Stock::Files => files::add_folder(side, step).await,
+                Stock::Members => crowd::add_files(side, step).await,
                 Stock::Changes => undo::add_folder(side, step).await,
                 Stock::People => people::add_team(cluster, step).await,
             }

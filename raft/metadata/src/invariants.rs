@@ -20,7 +20,7 @@ use skep_placement::ids::{ChunkId, EntryId, Stamp};
 
 use crate::command::by_value;
 use crate::keys::{
-    ByIdKey, ChangeKey, CurrentKey, EntryMetaKey, GoneKey, HistoryKey, LockBelowKey,
+    ByIdKey, ChangeKey, CurrentKey, Descending, EntryMetaKey, GoneKey, HistoryKey, LockBelowKey,
     LockByAccountKey, LockExpiryKey, LockKey, MetaValueKey, NoteIndexKey, NoteUserKey, PruneDueKey,
     StampKey, StateKey, SumsKey, TotalsKey, TrailingName, UserNoteKey, VersionKey,
 };
@@ -107,7 +107,8 @@ impl InvariantChecker<'_> {
             let has_copies = by_id.get(&entry).is_none_or(|record| {
                 record.created_at == current.created_at && record.unnoted == current.unnoted
             });
-            self.ensure(current.created_at == 0 || has_copies, || {
+            let is_fresh = has_version_copies(self.state, entry, &current)?;
+            self.ensure((current.created_at == 0 || has_copies) && is_fresh, || {
                 format!("the current record of entry {entry} has stale copies")
             });
             let gone = read::get(self.state, &GoneKey::new(key.parent, &key.name.0))?.is_some();
@@ -384,4 +385,21 @@ impl InvariantChecker<'_> {
 
 fn count(length: usize) -> u64 {
     u64::try_from(length).expect("a length fits 64 bits")
+}
+
+/// Returns false if a current record's copies differ from its version.
+fn has_version_copies(
+    state: &dyn ReadState,
+    entry: EntryId,
+    current: &CurrentRecord,
+) -> Result<bool, StateError> {
+    if current.stored_at == 0 {
+        return Ok(true);
+    }
+    let key = VersionKey { entry, number: Descending(current.version_number) };
+    Ok(read::get(state, &key)?.is_none_or(|version| {
+        version.created_at == current.stored_at
+            && version.content == current.content
+            && version.author.unwrap_or_default().user == current.author
+    }))
 }

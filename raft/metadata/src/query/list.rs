@@ -87,6 +87,9 @@ pub(super) fn show_member(
         return past::show(Some(place), current);
     }
     let mut shown = entry::show_record(state, Some(place), current, query.with_meta)?;
+    if query.with_author {
+        entry::add_copied_author(current, &mut shown);
+    }
     if query.with_meta && !query.user.is_empty() {
         let entry = read::stored_id(&current.entry, "an entry id")?;
         shown.meta.extend(entry::own_note(state, entry, &query.user)?);
@@ -95,7 +98,7 @@ pub(super) fn show_member(
 }
 
 /// Counts a folder's current members of the requested kind.
-fn count(
+pub(super) fn count(
     state: &dyn ReadState,
     folder: EntryId,
     sums: &FolderSums,

@@ -114,8 +114,34 @@ pub(super) fn members<'a>(
                 Err(error) => Box::new(std::iter::once(Err(error))),
             }
         }
-        Ok(None) => changed_members(state, folder, after, at),
+        Ok(None) => Box::new(
+            changed_members(state, folder, after, at).map(|row| row.map(|it| (it.name, it.record))),
+        ),
     }
+}
+
+/// A member of a folder at some instant.
+pub(super) struct PastMember {
+    pub(super) name: String,
+    pub(super) record: CurrentRecord,
+    /// True if the same entry has this name in this folder now.
+    pub(super) is_still_there: bool,
+}
+
+type TracedMembers<'a> = Box<dyn Iterator<Item = Result<PastMember, StateError>> + 'a>;
+
+/// Like [`members`], and tells which of them are still there.
+pub(super) fn traced_members<'a>(
+    state: &'a dyn ReadState,
+    folder: EntryId,
+    after: &str,
+    at: u64,
+) -> Result<TracedMembers<'a>, StateError> {
+    if as_now(state, folder, at)?.is_none() {
+        return Ok(changed_members(state, folder, after, at));
+    }
+    let staying = |(name, record)| PastMember { name, record, is_still_there: true };
+    Ok(Box::new(members(state, folder, after, 0).map(move |row| row.map(staying))))
 }
 
 /// Returns a folder's sums if its subtree is unchanged since `at`. Its members at that instant are
@@ -151,20 +177,23 @@ fn changed_members<'a>(
     folder: EntryId,
     after: &str,
     at: u64,
-) -> Members<'a> {
+) -> TracedMembers<'a> {
     let mut history = state.last_rows(HistoryKey::FAMILY);
-    Box::new(names(state, folder, after).filter_map(move |row| match row {
-        Err(error) => Some(Err(error)),
-        Ok((name, NameState::Current(current))) if current.changed_at <= at => {
-            Some(Ok((name, current)))
-        }
-        Ok((_, NameState::Gone(gone))) if gone.since <= at => None,
-        Ok((name, NameState::Current(_) | NameState::Gone(_))) => {
-            match superseded(&mut history, folder, &name, at) {
-                Ok(was) => was.map(|was| Ok((name, was))),
-                Err(error) => Some(Err(error)),
+    Box::new(names(state, folder, after).filter_map(move |row| {
+        let (name, present) = match row {
+            Err(error) => return Some(Err(error)),
+            Ok((name, NameState::Current(record))) if record.changed_at <= at => {
+                return Some(Ok(PastMember { name, record, is_still_there: true }));
             }
-        }
+            Ok((_, NameState::Gone(gone))) if gone.since <= at => return None,
+            Ok((name, NameState::Current(current))) => (name, Some(current.entry)),
+            Ok((name, NameState::Gone(_))) => (name, None),
+        };
+        let was = superseded(&mut history, folder, &name, at).transpose()?;
+        Some(was.map(|record| {
+            let is_still_there = present.as_ref() == Some(&record.entry);
+            PastMember { name, record, is_still_there }
+        }))
     }))
 }
 
@@ -335,6 +364,7 @@ pub(super) fn show(
         created_at: 0,
         author: bytes::Bytes::new(),
         stored_at: 0,
+        content: 0,
         rights: None,
         visible_since: 0,
         blocked: 0,

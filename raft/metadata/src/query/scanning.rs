@@ -167,10 +167,13 @@ pub(super) fn mark_blocked(state: &dyn ReadState, shown: &mut [Entry]) -> Result
     }
     // A file that the caller may not read is shown without its size.
     for file in shown.iter_mut().filter(|it| it.kind() == EntryKind::File && it.size > 0) {
-        let entry = read::stored_id(&file.entry, "an entry id")?;
-        let key = VersionKey { entry, number: Descending(file.version_number) };
-        let Some(version) = read::get(state, &key)? else { continue };
-        let content = ContentId(version.content);
+        let mut content = ContentId(file.content);
+        if file.content == 0 {
+            let entry = read::stored_id(&file.entry, "an entry id")?;
+            let key = VersionKey { entry, number: Descending(file.version_number) };
+            let Some(version) = read::get(state, &key)? else { continue };
+            content = ContentId(version.content);
+        }
         if has_infected && read::get(state, &InfectedKey { content })?.is_some() {
             file.set_blocked(VerdictKind::Infected);
         } else if has_withheld && read::get(state, &WithheldKey { content })?.is_some() {

@@ -161,7 +161,7 @@ pub(crate) fn new_file_after(
     // A new file has no versions yet, so the version id cannot be a duplicate.
     let by_id = VersionByIdKey { entry, version: id(&version.version, "version id")? };
     write_version(transaction, &by_id, record, version)?;
-    let current = tree::current_of(entry, version, transaction.stamp());
+    let current = tree::new_current(transaction, entry, version);
     tree::link(transaction, target.folder.entry, &target.name, &current)?;
     let chain = target.folder.chain_with_self();
     tree::add(transaction, &chain, Weight::file(version.size))?;
@@ -195,7 +195,7 @@ pub(crate) fn add_version(
         &existing.current,
         Change::NewVersion,
     )?;
-    let current = tree::current_of(existing.entry, version, transaction.stamp());
+    let current = tree::new_current(transaction, existing.entry, version);
     tree::put_current(transaction, &CurrentKey::new(parent, &target.name), &current)?;
     tree::subtract(
         transaction,

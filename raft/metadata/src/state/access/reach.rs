@@ -21,6 +21,7 @@ mod kept;
 pub(crate) mod origin;
 mod past_base;
 mod past_readers;
+mod plain_members;
 mod sight;
 mod tested_path;
 mod trail;
@@ -36,6 +37,7 @@ pub(crate) use checks::{
     check, check_below, check_destruction, check_move, check_removal, existing, find, hide_totals,
 };
 pub(crate) use file_checks::{check_arrival, check_new_time};
+pub(crate) use plain_members::PlainMembers;
 pub(crate) use sight::Sight;
 pub(crate) use trail::Trail;
 

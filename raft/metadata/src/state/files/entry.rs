@@ -65,6 +65,7 @@ pub(crate) fn show_record(
         created_at: by_id.created_at,
         author: bytes::Bytes::new(),
         stored_at: 0,
+        content: 0,
         rights: None,
         visible_since: 0,
         blocked: 0,
@@ -93,14 +94,22 @@ impl ByIdFields {
     }
 }
 
-/// Adds the author of a file's version. A folder has none.
+/// Like [`add_author`], as far as a current record has copies. This reads nothing.
+pub(crate) fn add_copied_author(current: &CurrentRecord, shown: &mut Entry) {
+    shown.author.clone_from(&current.author);
+    shown.stored_at = current.stored_at;
+    shown.content = current.content;
+}
+
+/// Adds the author, stamp and content id of a file's version, unless the entry has them.
 pub(crate) fn add_author(state: &dyn ReadState, shown: &mut Entry) -> Result<(), StateError> {
-    if shown.kind() == EntryKind::File {
+    if shown.kind() == EntryKind::File && shown.stored_at == 0 {
         let entry = read::stored_id(&shown.entry, "an entry id")?;
         let key = VersionKey { entry, number: Descending(shown.version_number) };
         let version = read::get(state, &key)?.unwrap_or_default();
         shown.author = version.author.unwrap_or_default().user;
         shown.stored_at = version.created_at;
+        shown.content = version.content;
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ mod target;
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, Stamp};
 
-pub(crate) use current::{put_current, refresh_current};
+pub(crate) use current::{new_current, put_current, refresh_current};
 pub(crate) use target::{Parents, Target, target};
 
 use crate::keys::{
@@ -300,8 +300,7 @@ pub(crate) fn save_history(
     // rights.
     let (_, ByIdRecord { recycled_from, recycled_as, deleted_at, unnoted, .. }) =
         by_id(transaction, read::stored_id(&was.entry, "an entry id")?)?;
-    // Nothing would keep these copies up to date.
-    let was = Some(CurrentRecord { created_at: 0, unnoted: false, ..was.clone() });
+    let was = Some(current::without_copies(was));
     let is_dated = transaction.level() >= Level::FOUR && why != Change::NewVersion;
     let record = HistoryRecord {
         was,

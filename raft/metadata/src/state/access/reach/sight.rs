@@ -10,7 +10,7 @@ use skep_placement::ids::EntryId;
 use super::past_base::left_by;
 use super::past_readers::judges_only_the_past;
 use super::{BIN, CLOSED, PRESENT_ONLY, Trail, charged_rights_at, former_places, judge};
-use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
+use crate::keys::{ByIdKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::files::path::{self, Located, Lookup, PathStart};
 use crate::state::files::tree;
 use crate::state::rights::bits;
@@ -404,23 +404,6 @@ impl<'a> Sight<'a> {
     /// Returns true if a rule on the properties of files can take one of these rights away.
     pub(crate) fn has_entry_rule_on(&self, needs: u32) -> bool {
         self.reach.is_some_and(|reach| reach.entry_rules.iter().any(|one| one.denied & needs != 0))
-    }
-
-    /// Returns false if all current members of a folder are certain to be listed, so that they can
-    /// be skipped and counted without checking the rights on each.
-    pub(crate) fn may_hide_members(&self, folder: &Trail) -> Result<bool, StateError> {
-        let Some(parent) = folder.chain.last() else { return Ok(false) };
-        let needs = self.listing_needs();
-        if folder.is_bin || !folder.allows(needs) || self.has_entry_rule_on(needs) {
-            return Ok(true);
-        }
-        for row in self.stored_without(needs) {
-            if row?.1.parent == parent.0.as_slice() {
-                return Ok(true);
-            }
-        }
-        Ok(self.since() == PRESENT_ONLY
-            && read::get(self.state, &CurrentKey::new(*parent, BIN))?.is_some())
     }
 
     /// Returns true if a version of a file was still current at the earliest time that the caller

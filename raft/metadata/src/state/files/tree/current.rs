@@ -1,16 +1,50 @@
-//! Writes current records with copies of two fields of the by-id record. Ids are random, so a
-//! listing would otherwise read another block of the store for each entry.
+//! Writes current records with copies of a few fields of the by-id and version records. Ids are
+//! random, so a listing would otherwise read another block of the store for each entry.
 //!
 //! Invariant: if a stored current record has `created_at`, that and `unnoted` equal the originals.
+//! If it has `stored_at`, so do that, `author` and `content`.
+
+use bytes::Bytes;
+use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, CurrentKey};
 use crate::level::Level;
 use crate::state::read;
 use crate::state::transaction::Transaction;
 use crate::store::StateError;
-use crate::wire::meta::v1::{ByIdRecord, CurrentRecord};
+use crate::wire::meta::v1::{ByIdRecord, CurrentRecord, VersionRecord};
 
-/// Writes a current record. It ignores the copies in `current`, which may predate a new note.
+/// Returns the record to store for a file that gets a new current version.
+pub(crate) fn new_current(
+    transaction: &Transaction<'_>,
+    entry: EntryId,
+    version: &VersionRecord,
+) -> CurrentRecord {
+    let current = super::current_of(entry, version, transaction.stamp());
+    if transaction.level() < Level::FIVE {
+        return current;
+    }
+    CurrentRecord {
+        author: version.author.as_ref().map(|author| author.user.clone()).unwrap_or_default(),
+        stored_at: version.created_at,
+        content: version.content,
+        ..current
+    }
+}
+
+/// Returns a record for the history, where nothing would keep the copies up to date.
+pub(super) fn without_copies(current: &CurrentRecord) -> CurrentRecord {
+    CurrentRecord {
+        created_at: 0,
+        unnoted: false,
+        author: Bytes::new(),
+        stored_at: 0,
+        content: 0,
+        ..current.clone()
+    }
+}
+
+/// Writes a current record. It ignores the by-id copies in `current`, which may predate a new note.
 pub(crate) fn put_current(
     transaction: &mut Transaction<'_>,
     key: &CurrentKey,
