@@ -26,13 +26,16 @@ pub(super) async fn costs(pair: &mut SitePair<'_>) -> Result<Vec<SizeCost>, Faul
     let settings = SMALLEST_CACHES.map(str::to_owned);
     pair.start(&settings).await?;
     let nodes = pair.sites().iter().flat_map(|site| site.cluster.node_folders());
-    let indexes: Vec<PathBuf> = nodes.map(|node| node.join("data/search")).collect();
+    let indexes: Vec<PathBuf> = nodes.map(|node| node.join("node/search")).collect();
     pair.stop();
     for index in indexes.iter().filter(|index| index.exists()) {
         fs::remove_dir_all(index).map_err(|error| Fault::io("delete", index.display(), error))?;
     }
     pair.start(&settings).await?;
     let rounds = pair.alternate(1, async |site| build(site).await).await?;
+    if !indexes.iter().any(|index| index.exists()) {
+        return Err(Fault::new("the nodes keep their indexes elsewhere, so none was built anew"));
+    }
     let cost = |work, unit, aim, part: fn(&FileWork) -> f64| {
         pair.cost(work, unit, aim, rounds.each_ref().map(|all| all.iter().map(part).collect()))
     };
