@@ -378,7 +378,7 @@ impl InvariantChecker<'_> {
         if let Some(size) = record.purged_size {
             return Ok(size);
         }
-        let number = crate::keys::Descending(record.last_version);
+        let number = Descending(record.last_version);
         Ok(read::expect(self.state, &VersionKey { entry, number })?.size)
     }
 }

@@ -6,8 +6,6 @@
 
 use std::collections::BTreeSet;
 
-use skep_placement::ids::EntryId;
-
 use super::{BIN, PRESENT_ONLY, Sight, Trail};
 use crate::keys::CurrentKey;
 use crate::state::read;
@@ -24,7 +22,7 @@ pub(crate) struct PlainMembers {
 }
 
 impl Sight<'_> {
-    /// Returns `None` if every member has to be judged. `trail` is the folder's at the instant
+    /// Returns `None` if every member has to be judged. `folder` is the trail at the instant
     /// `at`, which is 0 for the present.
     pub(crate) fn plain_members(
         &self,
