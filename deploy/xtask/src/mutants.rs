@@ -23,7 +23,7 @@ use serde_json::Value;
 use self::bug::{Bug, SWITCH, TestTarget};
 use crate::fault::Fault;
 use crate::profile::Profile;
-use crate::{output, packages, rocksdb, target};
+use crate::{bench, output, packages, rocksdb, target};
 
 const RESULTS: &str = "chaos-tests/RESULTS.md";
 /// The heading of the last section of the results. The chaos runner writes everything above it.
@@ -33,7 +33,7 @@ const TEST_TIME_MAX: Duration = Duration::from_secs(180);
 /// Options of `cargo xtask mutants`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct MutantsOptions {
-    /// Try only the bugs whose name contains one of these, and leave the table of results as it is
+    /// Try only the bugs whose name contains one of these, and leave the results as they are
     #[arg(value_name = "FILTER")]
     filters: Vec<String>,
 }
@@ -51,6 +51,7 @@ enum TestEnd {
 pub(crate) fn run(options: &MutantsOptions) -> Result<ExitCode, Fault> {
     let root = target::workspace_root();
     let bugs = bug::load(&root)?;
+    let commit = bench::described(&root)?;
     let filters = &options.filters;
     if let Some(filter) = filters.iter().find(|it| !bugs.iter().any(|bug| bug.name.contains(*it))) {
         return Err(Fault::new(format!("no bug has {filter:?} in its name")));
@@ -89,7 +90,8 @@ pub(crate) fn run(options: &MutantsOptions) -> Result<ExitCode, Fault> {
     }
     if filters.is_empty() {
         let path = root.join(RESULTS);
-        write_table(&path, &results).map_err(|cause| Fault::at("update", &path, cause))?;
+        write_summary(&path, &commit, &results)
+            .map_err(|cause| Fault::at("update", &path, cause))?;
     }
     let caught = results.iter().filter(|(_, end)| *end == TestEnd::Failed).count();
     output::line(&format!("\n{caught} of {} bugs were caught", results.len()));
@@ -183,17 +185,21 @@ fn verdict(end: TestEnd) -> &'static str {
     }
 }
 
-fn write_table(path: &Path, results: &[(&Bug, TestEnd)]) -> io::Result<()> {
+/// Writes how many bugs were caught at `commit`, and lists the others.
+fn write_summary(path: &Path, commit: &str, results: &[(&Bug, TestEnd)]) -> io::Result<()> {
     let mut text = if path.exists() { fs::read_to_string(path)? } else { "# Results".to_owned() };
     text.truncate(text.find(HEADING).unwrap_or(text.len()));
+    let missed: Vec<_> = results.iter().filter(|(_, end)| *end != TestEnd::Failed).collect();
     let mut text = format!(
-        "{}\n\n{HEADING}\n\n`cargo xtask mutants` wrote this table from \
-         [mutants.toml](mutants.toml).\nEvery test passed while no bug was switched on.\n\n\
-         | Bug | Crate | Test | Verdict |\n|---|---|---|---|\n",
-        text.trim_end()
+        "{}\n\n{HEADING}\n\nAt commit {commit}, the tests caught **{} of the {} bugs** in \
+         [mutants.toml](mutants.toml)\n(`cargo xtask mutants`). Every test passed while no bug \
+         was switched on.\n",
+        text.trim_end(),
+        results.len() - missed.len(),
+        results.len()
     );
-    for (Bug { description, target: (member, _), test, .. }, end) in results {
-        text += &format!("| {description} | {member} | `{test}` | {} |\n", verdict(*end));
+    for (Bug { description, test, .. }, end) in missed {
+        text += &format!("\n- {}: {description} (`{test}`)\n", verdict(*end));
     }
     fs::write(path, text)
 }
@@ -211,15 +217,19 @@ mod tests {
     }
 
     #[test]
-    fn the_table_replaces_only_its_own_section() {
+    fn the_summary_replaces_only_its_own_section() {
         let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(file.path(), "# Faults\n").unwrap();
         let bugs = bug::load(&target::workspace_root()).unwrap();
-        for end in [TestEnd::Passed, TestEnd::Failed] {
-            write_table(file.path(), &[(&bugs[0], end)]).unwrap();
-        }
-        let text = fs::read_to_string(file.path()).unwrap();
+        let [missed, text] = [TestEnd::Passed, TestEnd::Failed].map(|end| {
+            write_summary(file.path(), "abc", &[(&bugs[0], end)]).unwrap();
+            fs::read_to_string(file.path()).unwrap()
+        });
+        assert!(
+            missed.contains("**0 of the 1 bugs**") && missed.contains("- SURVIVED: "),
+            "{missed}"
+        );
         assert!(text.starts_with("# Faults\n\n## Seeded bugs\n"), "{text}");
-        assert!(text.ends_with("| caught |\n") && !text.contains("SURVIVED"), "{text}");
+        assert!(text.contains("**1 of the 1 bugs**") && !text.contains("SURVIVED"), "{text}");
     }
 }
