@@ -134,7 +134,9 @@ fn grown_to(size: usize, level: Level) -> Cluster {
 
 #[test]
 fn busy_replicas_and_leaders_follow_any_growth() {
-    for seed in 0..36_usize {
+    // The short run takes one case in five, which include each size, zoning and way of growing.
+    let step = if std::env::var_os("SKEP_LONG").is_some() { 1 } else { 5 };
+    for seed in (0..36_usize).step_by(step) {
         let size = [12, 24, 48][seed % 3];
         let zones = [["a"; 3], ["a", "b", "c"], ["a", "b", "c"]][seed / 3 % 3];
         let is_unequal = seed / 3 % 3 == 2;
