@@ -9,9 +9,9 @@ pub(super) struct ClusterShape {
     pub(super) nodes: u16,
     pub(super) store: ScaledStore,
     pub(super) loads: &'static [ScaleLoad],
-    /// Whether it has the row `costs`.
+    /// True if it has the row `costs`.
     pub(super) has_costs: bool,
-    /// Whether it is compared with an equal cluster of the same binary, which shows the noise.
+    /// True if it is compared with an equal cluster of the same binary, which shows the noise.
     pub(super) is_twin: bool,
 }
 

@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::catalog::SINGLE_LOADS;
+use super::catalog::{SINGLE_LOADS, ScaleLoad};
 use super::clients::LoadClients;
 use super::load::{CALLS, count, counters};
 use super::subject::ScaleSubject;
 use crate::fault::Fault;
+use crate::output;
 use crate::preload::Preload;
 use crate::processes;
 use crate::workload::as_f64;
@@ -68,33 +69,35 @@ pub(super) async fn measure(
     let mut costs = vec![cost(subject, "idle second".to_owned(), idle.per(nodes))?];
     for load in SINGLE_LOADS {
         subject.prepare(load).await?;
-    }
-    // At full speed, the idle work of many nodes would outweigh that of a single client.
-    subject.set_slowdown(slowdown).await?;
-    let requests = request_costs(subject, idle.per(slowdown.into())).await;
-    subject.set_slowdown(1).await?;
-    costs.extend(requests?);
-    Ok(costs)
-}
-
-/// Measures each kind of request. `idle` is the work that a real second costs without any.
-async fn request_costs(subject: &ScaleSubject, idle: NodeWork) -> Result<Vec<UnitCost>, Fault> {
-    let nodes = subject.side.pids.len();
-    let mut connections: Vec<_> = (0..nodes).map(|node| subject.side.connection(node)).collect();
-    let mut costs = Vec::new();
-    for load in SINGLE_LOADS {
-        let clients = LoadClients::new(subject, load);
-        clients.run_singly(&mut connections, |served| served == WARM_UP_REQUESTS * nodes).await?;
-        let send = async {
-            let begun = Instant::now();
-            let is_done = |_served| begun.elapsed() > REQUESTS_WATCH;
-            Ok((clients.run_singly(&mut connections, is_done).await?, begun.elapsed()))
-        };
-        let (work, (served, time)) = work_during(subject, send).await?;
-        let work = work.plus(-time.as_secs_f64(), idle).per(count(served));
+        let work = request_work(subject, load, slowdown, idle).await?;
         costs.push(cost(subject, load.name().replace("/c1", ""), work)?);
     }
     Ok(costs)
+}
+
+/// Returns the work of one request. `idle` is that of a second without any.
+async fn request_work(
+    subject: &ScaleSubject,
+    load: ScaleLoad,
+    slowdown: u32,
+    idle: NodeWork,
+) -> Result<NodeWork, Fault> {
+    let nodes = subject.side.pids.len();
+    let mut connections: Vec<_> = (0..nodes).map(|node| subject.side.connection(node)).collect();
+    let clients = LoadClients::new(subject, load);
+    clients.run_singly(&mut connections, |served| served == WARM_UP_REQUESTS * nodes).await?;
+    let send = async {
+        let begun = Instant::now();
+        let is_done = |_served| begun.elapsed() > REQUESTS_WATCH;
+        Ok((clients.run_singly(&mut connections, is_done).await?, begun.elapsed()))
+    };
+    // At full speed, the idle work of many nodes would outweigh that of a single client.
+    subject.set_slowdown(slowdown).await?;
+    let measured = work_during(subject, send).await;
+    subject.set_slowdown(1).await?;
+    let (work, (served, time)) = measured?;
+    output::progress(&format!("{}: counted {served} requests", load.name()));
+    Ok(work.plus(-(time / slowdown).as_secs_f64(), idle).per(count(served)))
 }
 
 /// Returns the work that all nodes do meanwhile, without that of reading their metrics.
