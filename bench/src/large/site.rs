@@ -146,7 +146,8 @@ impl<'a> SitePair<'a> {
             Stock::Files | Stock::Changes => (files::PER_FOLDER, 24),
             Stock::Members => {
                 crowd::prepare(side).await?;
-                (files::PER_FOLDER, 24)
+                // Each step is a single batch, and more of them would only wait for each other.
+                (files::PER_FOLDER, 6)
             }
             Stock::People => {
                 files::add_folder(side, 0).await?;
