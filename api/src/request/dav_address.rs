@@ -1,6 +1,8 @@
 //! The addresses at which WebDAV is served. Handlers and security policies read them here, so that
 //! both mean the same file.
 
+use http::{HeaderValue, Request, Uri};
+
 /// A part of the server that speaks WebDAV.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DavArea {
@@ -64,6 +66,34 @@ impl<'a> DavAddress<'a> {
 /// Returns the address in a request's `Destination` header, whatever its host.
 pub(crate) fn destination_of(headers: &http::HeaderMap) -> Option<DavAddress<'_>> {
     DavAddress::of(split_origin(str::from_utf8(headers.get("destination")?.as_bytes()).ok()?).1)
+}
+
+/// Removes the segments `.` from a WebDAV request's path and destination. It must run before
+/// anything reads them, so that policies, the audit log and the lookup mean the same file.
+pub(crate) fn remove_dot_segments<B>(request: &mut Request<B>) {
+    if let Some(mut target) = without_dot_segments(request.uri().path()) {
+        target.extend(request.uri().query().into_iter().flat_map(|query| ["?", query]));
+        let mut parts = request.uri().clone().into_parts();
+        parts.path_and_query = target.parse().ok().or(parts.path_and_query);
+        if let Ok(uri) = Uri::from_parts(parts) {
+            *request.uri_mut() = uri;
+        }
+    }
+    let sent = super::headers::find(request.headers(), "destination");
+    let url = sent.and_then(|it| without_dot_segments(str::from_utf8(it.as_bytes()).ok()?));
+    if let Some(url) = url.and_then(|url| HeaderValue::try_from(url).ok()) {
+        request.headers_mut().insert("destination", url);
+    }
+}
+
+/// Returns `None` if nothing changes. `..` stays, and is refused later. Source: RFC 3986, 5.2.4.
+fn without_dot_segments(url: &str) -> Option<String> {
+    let is_dot = |name: &str| name == "." || name.eq_ignore_ascii_case("%2e");
+    let address = DavAddress::of(split_origin(url).1);
+    let below = address.filter(|it| it.below.split('/').any(is_dot))?.below;
+    let names = below.split('/').filter(|name| !is_dot(name)).collect::<Vec<_>>().join("/");
+    let end = if below.rsplit('/').next().is_some_and(is_dot) { "/" } else { "" };
+    Some([url.strip_suffix(below)?, names.as_str(), end].concat())
 }
 
 /// Splits a URL into its origin, which is empty for a bare path, and the rest. Unlike a strict

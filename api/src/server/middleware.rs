@@ -40,6 +40,7 @@ use crate::request::context::{
     IDEMPOTENCY_KEY_HEADER, IdempotentRequest, REQUEST_ID_HEADER, RequestContext, Transport,
     request_id,
 };
+use crate::request::dav_address::remove_dot_segments;
 use crate::request::facts::{facts_of, path_fact, path_without_secrets};
 use crate::request::headers::find;
 use crate::request::read_ids::ReadIds;
@@ -164,8 +165,11 @@ impl Middleware {
         check_single_host(request)?;
         let stated = RequestConditions::of_headers(headers)?;
         fill_host_header(request);
-        let mut facts = facts_of(request, remote);
         let s3_address = s3::Address::of(app, request, |uri| self.routes.has_top_level(uri));
+        if s3_address.is_none() {
+            remove_dot_segments(request);
+        }
+        let mut facts = facts_of(request, remote);
         if let Some(address) = &s3_address {
             facts.path = path_fact(&address.gate_path());
             facts.method = request.method().as_str().chars().take(limits::FACT_BYTES).collect();

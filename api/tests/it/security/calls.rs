@@ -161,6 +161,33 @@ async fn a_new_rule_stops_an_upload_that_is_in_progress() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_dot_in_a_path_is_skipped_by_the_lookup_the_rules_and_the_log() {
+    let office = Office::start().await;
+    office.store(&deny("user:bob", "dav:/common-files/d/<.*>", "GET", always())).await;
+    let steps = [
+        ("MKCOL /dav/./common-files/d/.", 201),
+        ("PUT ~/./d/%2E/a", 201),
+        ("MOVE ~/d/./a /dav/./common-files/d/./b", 201),
+        ("GET ~/d/b", 200),
+        ("GET ~/./d/b?at=never", 400),
+        ("GET ~/d/./../d/b", 400),
+    ];
+    office.expect(&office.admin, &steps).await;
+    let listing = office.send(OFFICE, &office.admin, "PROPFIND /dav/./common-files/d", "").await;
+    assert!(listing.text().contains(">/dav/common-files/d/b<"), "{}", listing.text());
+    let as_bob = [
+        ("PROPFIND ~/./d/b", 207),
+        ("GET /dav/./common-files/d/b", 403),
+        ("GET ~/%2e/d/b", 403),
+        ("GET /remote.php/webdav/./common-files/d/b", 403),
+    ];
+    office.expect(&office.bob, &as_bob).await;
+    let log = office.logs("+UserName:admin").await.to_string();
+    assert!(log.contains("/dav/common-files/d/a") && !log.contains("/./"), "{log}");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_that_would_lock_its_author_out_is_refused() {
     let office = Office::start().await;
     let inside_only = deny("*", "oidc", "login", from_outside()).to_string();
