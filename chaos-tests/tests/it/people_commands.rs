@@ -12,6 +12,7 @@ async fn people_and_shares_are_managed_from_the_command_line() {
     let (ana, bob) = (operator.create_user("ana"), operator.create_user("bob"));
     ana.make_folder("/personal-files/plans").await;
     ana.put("/personal-files/plans/a.txt", Bytes::from("the plan")).await;
+    operator.shows("user delete ana --dry-run", &["without an owner"]);
     groups_roles_and_teams(&operator);
     cells(&operator, &bob).await;
     links(&operator, &bob).await;
@@ -22,6 +23,7 @@ async fn people_and_shares_are_managed_from_the_command_line() {
     listings_serve_scripts(&operator);
     a_dry_run_revokes_nothing(&operator);
     a_group_gets_a_workspace(&operator).await;
+    an_undo_names_revoked_devices(&operator).await;
     guesses_are_refused(&operator);
     operator.confirm("team delete Design", "team list", "grants");
     operator.confirm("user delete carla", "user list", "tokens");
@@ -141,11 +143,29 @@ async fn a_group_gets_a_workspace(operator: &Operator) {
     }
 }
 
+async fn an_undo_names_revoked_devices(operator: &Operator) {
+    let made = operator.json("token create --user dan");
+    let device = operator.0.client(0).signed_in_as("dan", text(&made["secret"]));
+    device.put("/common-files/undone.txt", Bytes::from("a")).await;
+    operator.run(&format!("token delete {}", text(&made["id"])));
+    let credential = format!("token:{}", text(&made["id"]));
+    for line in ["undo --by dan --since 1h --dry-run", "undo --since 1h --dry-run"] {
+        operator.shows(line, &["dan", &credential]);
+    }
+    let undone = operator.0.skep(0, &["undo", "--by", "dan", "--since", "1h", "--dry-run"]);
+    assert!(undone.err.contains("stay deleted"), "the undo names its limit: {}", undone.err);
+}
+
 fn guesses_are_refused(operator: &Operator) {
+    operator.create_user("eve");
     for (line, advice) in [
         ("backup create", "./create"),
         ("backup ls", "skep backup run"),
         ("restore common-files --at 2026-11-20", "with its zone"),
+        ("restore personal-files/plans --at now", "--as LOGIN"),
+        ("user delete nobody", "there is no such user"),
+        ("user invite eve", "PUT /a/skep/mail"),
+        ("link delete r4nd0m", "column `id`"),
     ] {
         let refusal = operator.try_run(line).expect_err("it is refused");
         assert!(refusal.contains(advice), "skep {line}: {refusal}");
@@ -179,6 +199,10 @@ fn groups_roles_and_teams(operator: &Operator) {
         assert!(operator.try_run(line).is_err(), "skep {line} must fail");
     }
     assert_eq!(operator.json("user list").as_array().map(Vec::len), Some(3), "no user was added");
+    operator.shows("role remove Auditors ana --dry-run", &["not among the members"]);
+    for line in ["role remove Auditors bob --dry-run", "team remove Design bob --dry-run"] {
+        operator.shows(line, &["would be removed"]);
+    }
     operator.run("role remove Auditors bob");
     assert_eq!(operator.json("role members Auditors"), json!([]), "bob lost the role");
     operator.shows("team members Design", &["bob"]);
@@ -193,6 +217,7 @@ async fn cells(operator: &Operator, bob: &Client) {
     assert!(operator.try_run(&format!("{create} bob")).is_err(), "bob has no such folder");
     let cell = operator.json(&format!("{create} ana --reader team:Design"));
     let (id, file) = (text(&cell["Uuid"]), format!("/{}/a.txt", text(&cell["Slug"])));
+    operator.shows(&format!("cell remove {id} team:Design --dry-run"), &["would be removed"]);
     assert_eq!(bob.get(&file).await, Ok(Some("the plan".into())), "the team reads");
     operator.shows("cell list", &["Plans", "ana", id]);
     operator.run(&format!("cell remove {id} team:Design"));
@@ -226,6 +251,8 @@ async fn links(operator: &Operator, visitor: &Client) {
         assert_eq!(visitor.open(&download).await.map(|answer| answer.0), Ok(status), "{line}");
     }
     operator.shows("link list", &["a.txt", "bob"]);
+    let loss = operator.run("user delete ana --dry-run");
+    assert!(!loss.contains("without an owner"), "ana's files were handed over: {loss}");
 }
 
 async fn sessions(operator: &Operator, bob: &Client) {
@@ -247,7 +274,7 @@ async fn a_lock_out_is_undone(operator: &Operator) {
     assert!(operator.try_run(&put).unwrap_err().contains("fetch it again"));
     assert!(operator.0.client(0).token().await.is_err(), "the administrator is locked out");
     operator.shows("policy show oidc-actions-policies", &["deny", "login"]);
-    operator.refuses("policy delete missing", "no such policy group");
+    operator.refuses("policy reset missing", "no such policy group");
     let show = "policy show oidc-actions-policies";
     operator.confirm("policy reset oidc-actions-policies", show, "what they deny");
     operator.0.client(0).token().await.expect("the administrator signs in again");

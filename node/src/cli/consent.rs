@@ -42,6 +42,12 @@ pub(super) fn report_dry_run(target: &RestTarget, loss: &str) {
     target.report(&json!({"DryRun": true, "Message": loss}), &format!("dry run: {loss}"));
 }
 
+/// Reports the dry run of a member's removal, which needs no `--yes` because it can be undone.
+pub(super) fn report_removal(target: &RestTarget, member: &str, from: &str, is_member: bool) {
+    let fate = if is_member { "would be removed from" } else { "is not among the members of" };
+    report_dry_run(target, &format!("{member} {fate} {from}"));
+}
+
 /// Returns the refusal of a change that lacks `--yes`.
 pub(super) fn unconfirmed(loss: &str) -> CliError {
     CliError::failed(format!(

@@ -39,7 +39,8 @@ fn past_at(text: &str, now_micros: u64) -> Result<u64, String> {
     let stamp = age.and_then(|age| now_micros.checked_sub(age.checked_mul(1_000_000)?));
     stamp.ok_or_else(|| {
         "give an age such as 90m, 2h or 3d, `yesterday` for 24 hours ago, a time with its zone \
-         such as 2026-11-20T08:00:00Z or 2026-11-20T09:00:00+01:00, or Unix time in seconds"
+         such as 2026-11-20T08:00:00Z or 2026-11-20T09:00:00+01:00, or Unix time in seconds; a \
+         date or time without a zone is ambiguous"
             .to_owned()
     })
 }

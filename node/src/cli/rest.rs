@@ -6,6 +6,7 @@ use bytes::Bytes;
 use clap::Args;
 use serde_json::{Value, json};
 use skep_cluster::admin_wire::CallRestRequest;
+use skep_ports::error_code::Failure;
 
 use super::table::{self, Column};
 use crate::cli::client::{CALL_TIMEOUT, TargetNode};
@@ -72,9 +73,19 @@ impl RestTarget {
         }
         let error: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
         Err(CliError::failed(match error.get("Detail") {
-            Some(detail) => table::text(detail),
+            Some(detail) => self.reworded(table::text(detail)),
             None => format!("{call} failed with the status {}", reply.status),
         }))
+    }
+
+    /// Drops a refusal's doubt about rights, because no user, role or share is hidden from the
+    /// operator.
+    fn reworded(&self, detail: String) -> String {
+        let doubt = Failure::not_found("").detail;
+        match detail.strip_prefix("the ").and_then(|rest| rest.strip_suffix(doubt.as_str())) {
+            Some(kind) if self.account.is_empty() => format!("there is no such {kind}"),
+            _ => detail,
+        }
     }
 
     pub(in crate::cli) fn call(&self, call: &str, body: &Value) -> Result<Value, CliError> {
@@ -130,6 +141,11 @@ impl RestTarget {
 /// Returns the items of a list, which may be absent.
 pub(crate) fn items(list: &Value) -> &[Value] {
     list.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// Parses the id of a link, cell or webhook.
+pub(crate) fn listed_id(text: &str) -> Result<uuid::Uuid, &'static str> {
+    text.parse().map_err(|_other| "give the id that the subcommand `list` shows in its column `id`")
 }
 
 /// Percent-encodes a name for a path or a query.

@@ -19,7 +19,6 @@ pub(super) enum OffsiteCommand {
     /// Makes the cluster run backups by itself.
     Schedule(ScheduleArguments),
     /// Shows the last good backup, the schedule and the progress of runs.
-    #[command(visible_alias = "progress")]
     Status(BackupStatusArguments),
     /// Lists the backups in a target.
     List(TargetAccess),

@@ -49,7 +49,7 @@ pub(crate) struct RestoreArguments {
     /// Time to restore to, such as 2h, yesterday or 2026-11-20T08:00:00Z.
     #[arg(long, value_name = "TIME", value_parser = moment::past_text)]
     at: String,
-    /// Acts with this user's permissions and personal folders. If omitted, acts as the operator,
+    /// Acts with this user's permissions; personal files need it. If omitted, acts as the operator,
     /// who has full access. The user may be disabled; name a deleted one by id.
     #[arg(long = "as", default_value = "", value_name = "LOGIN", hide_default_value = true)]
     login: String,

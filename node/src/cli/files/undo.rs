@@ -8,7 +8,8 @@ use skep_api::service::jobs::parse_job_name;
 use super::restore::follow;
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
-use crate::cli::rest::RestTarget;
+use crate::cli::rest::{RestTarget, encoded, items};
+use crate::cli::table::{self, Column};
 use crate::cli::{moment, output};
 
 const AFTER_HELP: &str = "\
@@ -16,11 +17,25 @@ In all workspaces, each entry returns to its state before the author's changes. 
 changed later stays, and is listed as a conflict. Nothing is deleted permanently. First revoke the
 token or disable the account, or its client may repeat the damage.
 
+A dry run with --by also lists that person's credentials, even revoked ones. Without an author, it
+only lists everybody who has made changes since that time.
+
 The cluster does this as a job. Interrupting the command does not stop the job.
 
 Examples:
+  skep undo --since 2h --dry-run
   skep undo --by alice --since 2h --dry-run
   skep undo --by alice --since 2026-11-20T08:00:00Z";
+
+const AUTHOR_COLUMNS: [Column; 7] = [
+    ("by", "/By", table::text),
+    ("credential", "/Credential", table::text),
+    ("link", "/Link", table::text),
+    ("label", "/Label", table::text),
+    ("changes", "/Changes", table::text),
+    ("first", "/FirstAt", table::text),
+    ("last", "/LastAt", table::text),
+];
 
 /// Undoes what one person, credential or link has changed since a time.
 #[derive(Debug, Args)]
@@ -29,7 +44,7 @@ pub(crate) struct UndoArguments {
     #[command(flatten)]
     target: TargetNode,
     /// The author. The account may be disabled; name a deleted one by id.
-    #[arg(long, value_name = "LOGIN", required_unless_present_any = ["link", "credential"])]
+    #[arg(long, value_name = "LOGIN")]
     by: Option<String>,
     /// Undoes the changes of this public link's visitors instead.
     #[arg(long, value_name = "ID", conflicts_with_all = ["by", "credential"])]
@@ -67,8 +82,14 @@ pub(crate) fn run(arguments: &UndoArguments) -> Result<(), CliError> {
     let by = arguments.by.as_deref().unwrap_or_default();
     let link = arguments.link.as_deref().unwrap_or_default();
     let credential = arguments.credential.as_deref().unwrap_or_default();
+    let rest = RestTarget::of(arguments.target.clone());
+    let lists_authors = arguments.dry_run && link.is_empty() && credential.is_empty();
+    if by.is_empty() && lists_authors {
+        return list_authors(arguments, &rest);
+    }
     if by.is_empty() && link.is_empty() && !credential.starts_with("undo:") {
-        return Err(CliError::usage("name the author with --by or --link"));
+        let advice = "name the author with --by or --link; --dry-run without an author lists them";
+        return Err(CliError::usage(advice));
     }
     let request = json!({
         "By": by,
@@ -82,7 +103,6 @@ pub(crate) fn run(arguments: &UndoArguments) -> Result<(), CliError> {
         "EvenIfFrozen": arguments.even_if_frozen,
         "DryRun": arguments.dry_run,
     });
-    let rest = RestTarget::of(arguments.target.clone());
     let started = rest.call("POST /a/skep/undo", &request)?;
     let id = parse_job_name(text(&started["Id"]))
         .ok_or_else(|| CliError::failed("the node did not name the job"))?;
@@ -95,6 +115,26 @@ pub(crate) fn run(arguments: &UndoArguments) -> Result<(), CliError> {
         output::line(report.to_string());
     } else {
         print(arguments, &report);
+        if lists_authors {
+            list_authors(arguments, &rest)?;
+        }
+    }
+    Ok(())
+}
+
+/// Prints the people, credentials and links that have made changes since the start of the period.
+fn list_authors(arguments: &UndoArguments, rest: &RestTarget) -> Result<(), CliError> {
+    let since = encoded(&arguments.since);
+    let by = encoded(arguments.by.as_deref().unwrap_or_default());
+    let path = encoded(arguments.path.as_deref().unwrap_or_default());
+    let found = rest.get(&format!("/a/skep/undo/authors?Since={since}&By={by}&Path={path}"))?;
+    if arguments.json {
+        output::line(in_snake_case(found).to_string());
+        return Ok(());
+    }
+    table::print(items(&found["Authors"]), &AUTHOR_COLUMNS, "no change was found since then");
+    if found["Complete"] == false {
+        output::note("only the newest changes were read, so authors may be missing");
     }
     Ok(())
 }
@@ -117,6 +157,10 @@ fn print(arguments: &UndoArguments, report: &Value) {
     if report["Created"] != 0 && !arguments.recycle_new && report["Recycled"] != report["Created"] {
         output::note("new entries stay unless they are in the way; --recycle-new removes them");
     }
+    output::note(
+        "files that the author has both created and deleted in this period stay deleted; to get \
+         one back, choose a --since after its creation",
+    );
     if !arguments.dry_run {
         let credential = text(&report["UndoCredential"]);
         output::note(&format!(

@@ -89,6 +89,7 @@ struct NamedWebhook {
     #[command(flatten)]
     target: RestTarget,
     /// The webhook's id.
+    #[arg(value_parser = crate::cli::rest::listed_id)]
     id: uuid::Uuid,
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 use super::role::RoleKind;
 use super::{access_end, group};
-use crate::cli::consent::Consent;
+use crate::cli::consent::{Consent, report_removal};
 use crate::cli::errors::CliError;
 use crate::cli::rest::{RestTarget, encoded};
 use crate::cli::table::{Column, count, each, moment, text};
@@ -46,6 +46,7 @@ struct NamedCell {
     #[command(flatten)]
     target: RestTarget,
     /// The cell's id.
+    #[arg(value_parser = crate::cli::rest::listed_id)]
     id: uuid::Uuid,
 }
 
@@ -97,6 +98,9 @@ enum CellCommand {
         cell: NamedCell,
         /// A login, a group's path, or team:NAME.
         member: String,
+        /// Only says what would change.
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Deletes a cell; its files stay where they are.
     Delete {
@@ -129,7 +133,12 @@ pub(in crate::cli) fn run(arguments: &CellArguments) -> Result<(), CliError> {
             let row = grant(&id_of(target, member)?, if *write { WRITE } else { READ });
             target.change(&members(id), &json!({"Add": [row]}), &format!("added {member}"))?;
         }
-        CellCommand::Remove { cell: NamedCell { target, id }, member } => {
+        CellCommand::Remove { cell: NamedCell { target, id }, member, dry_run: true } => {
+            let cell = target.get(&format!("/a/share/cell/{id}"))?;
+            let is_member = cell["ACLs"].get(id_of(target, member)?).is_some();
+            report_removal(target, member, &text(&cell["Label"]), is_member);
+        }
+        CellCommand::Remove { cell: NamedCell { target, id }, member, dry_run: false } => {
             let change = json!({"Remove": [id_of(target, member)?]});
             target.change(&members(id), &change, &format!("removed {member}"))?;
         }

@@ -22,10 +22,13 @@ pub(in crate::cli) fn loss(target: &RestTarget, login: &str) -> Result<String, C
     let path = format!("/a/user/{}", encoded(login));
     target.get(&path)?;
     target.check_deletion(&path).map_err(|refusal| with_shares(target, login, refusal))?;
+    let summary = target.get(&format!("/a/skep/user/{}/summary", encoded(login)));
+    let is_empty = |home: &Value| home["Files"] == "0";
+    let has_none = summary.is_ok_and(|summary| items(&summary["Folders"]).iter().all(is_empty));
+    let files = if has_none { "" } else { ", and leave their personal files without an owner" };
     Ok(format!(
-        "deleting user {login} would end their grants, memberships, tokens and keys for S3, and \
-         leave their personal files without an owner; `skep user change {login} --disabled true` \
-         only locks them out"
+        "deleting user {login} would end their grants, memberships, tokens and keys for \
+         S3{files}; `skep user change {login} --disabled true` only locks them out"
     ))
 }
 

@@ -11,6 +11,9 @@ use crate::cli::output;
 use crate::cli::rest::{RestTarget, encoded};
 use crate::cli::table::text;
 
+const NO_MAIL: &str = "no mail server is set; enter one in the console under \"Settings\" or with \
+    `PUT /a/skep/mail`, or use `skep user password LOGIN` instead";
+
 #[derive(Debug, Args)]
 pub(in crate::cli) struct InviteArguments {
     #[command(flatten)]
@@ -103,8 +106,10 @@ impl Invitations {
             Ok(answer) => return Some(answer),
             Err(error) => error,
         };
+        let lacks_mail = error.to_string().contains("not set up to send mail");
+        let error = if lacks_mail { CliError::failed(NO_MAIL) } else { error };
         self.failed.push(json!({"Login": login, "Reason": error.to_string()}));
-        if error.is_failed_operation() {
+        if error.is_failed_operation() && !lacks_mail {
             output::error(&format!("{login}: {error}"));
         } else {
             self.fatal = Some(error);

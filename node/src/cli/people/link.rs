@@ -79,6 +79,7 @@ enum LinkCommand {
         #[command(flatten)]
         target: RestTarget,
         /// The link's id.
+        #[arg(value_parser = crate::cli::rest::listed_id)]
         id: uuid::Uuid,
         #[command(flatten)]
         consent: Consent,

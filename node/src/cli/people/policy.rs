@@ -68,7 +68,6 @@ enum PolicyCommand {
         file: PathBuf,
     },
     /// Restores the default rules of a built-in group, or deletes any other group.
-    #[command(visible_alias = "delete")]
     Reset {
         #[command(flatten)]
         named: NamedPolicyGroup,

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use skep_chunks::clock::System;
 
 use super::account::USER_COLUMNS;
-use crate::cli::consent::Consent;
+use crate::cli::consent::{Consent, report_removal};
 use crate::cli::errors::CliError;
-use crate::cli::rest::RestTarget;
+use crate::cli::rest::{RestTarget, encoded, items};
 use crate::cli::table::{Column, text};
 
 const ROLE_HELP: &str = "\
@@ -107,7 +107,13 @@ enum MembersCommand {
     /// Adds a member.
     Add(RoleMember),
     /// Removes a member.
-    Remove(RoleMember),
+    Remove {
+        #[command(flatten)]
+        member: RoleMember,
+        /// Only says what would change.
+        #[arg(long)]
+        dry_run: bool,
+    },
     /// Deletes one, with its grants.
     Delete {
         #[command(flatten)]
@@ -196,7 +202,16 @@ impl RoleKind {
                 target.list(&users, &USER_COLUMNS, "no member");
             }
             MembersCommand::Add(member) => self.change_member(member, MemberChange::Add)?,
-            MembersCommand::Remove(member) => self.change_member(member, MemberChange::Remove)?,
+            MembersCommand::Remove { member, dry_run: true } => {
+                let RoleMember { role: NamedRole { target, name }, login } = member;
+                let id = self.id_of(target, name)?;
+                let user = target.get(&format!("/a/user/{}", encoded(login)))?;
+                let is_member = items(&user["Roles"]).iter().any(|role| role["Uuid"] == id);
+                report_removal(target, login, name, is_member);
+            }
+            MembersCommand::Remove { member, dry_run: false } => {
+                self.change_member(member, MemberChange::Remove)?;
+            }
             MembersCommand::Delete { role: NamedRole { target, name }, consent } => {
                 let route = format!("/a/role/{}", self.id_of(target, name)?);
                 let call = format!("DELETE {route}");

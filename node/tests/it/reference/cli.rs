@@ -73,9 +73,7 @@ fn section(command: &Command, implied: &[Argument], explained: &mut Vec<Argument
     let about = command.get_long_about().or_else(|| command.get_about()).unwrap().to_string();
     let usage = command.clone().render_usage().to_string();
     let mut text = format!("\n{level} {name}\n\n{}.\n", about.trim_end_matches('.'));
-    for alias in command.get_visible_aliases() {
-        text += &format!("Alias: `{alias}`.\n");
-    }
+    assert_eq!(command.get_all_aliases().next(), None, "{name} must have only one spelling");
     for line in usage.trim_start_matches("Usage:").lines() {
         text += &format!("\n`{}`\n", line.trim());
     }

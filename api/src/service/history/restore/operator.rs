@@ -8,6 +8,7 @@ use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::former_bucket::BucketFinder;
 use super::former_home::{FormerPlace, HomeFinder, PreparedRestore};
+use super::plan::ASK_OPERATOR;
 use super::{RestorePoint, RestoreSettings, Restored, leavers_locks, unrestored};
 use crate::auth::rights::{Administer, Authorized, Cluster, Subject, WriteTree};
 use crate::limits;
@@ -89,7 +90,10 @@ impl Service {
         if let Some(outcome) = Box::pin(call.deleted_bucket()).await? {
             return Ok(outcome);
         }
-        Box::pin(call.run()).await
+        Box::pin(call.run()).await.map_err(|failure| Failure {
+            detail: failure.detail.replace(ASK_OPERATOR, ""),
+            ..failure
+        })
     }
 }
 
@@ -111,6 +115,10 @@ impl RestoreCall<'_> {
                 (own.subject().clone(), Some(own))
             }
         };
+        if self.wanted.user.is_empty() && named.home().is_some() {
+            let why = "each user has their own files in this workspace; say whose with --as LOGIN";
+            return Err(Failure::new(ErrorCode::BadRequest, why).at(&named.path().to_string()));
+        }
         self.check_thawed(named.datasource())?;
         self.service
             .check_restore_instant(&named, self.wanted.point.at)

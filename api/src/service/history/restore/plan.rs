@@ -188,6 +188,9 @@ fn unchanged(place: &Place, etag: &str) -> What {
     What::HoldsStill(HoldsStill { path: Some(place.entry()), condition, ..HoldsStill::default() })
 }
 
+/// The advice for a user whose home had nothing at a path.
+pub(super) const ASK_OPERATOR: &str = ". If the home was moved since, ask the operator for it";
+
 /// Explains an answer that is no plan.
 pub(super) fn nothing_to_restore(place: &Place, at: u64, found: Option<answer::What>) -> Failure {
     let why = match found {
@@ -199,7 +202,7 @@ pub(super) fn nothing_to_restore(place: &Place, at: u64, found: Option<answer::W
         Some(answer::What::Absence(absence)) if absence.horizon == 0 => format!(
             "nothing was there at {}, so there is nothing to restore; the current entry was kept{}",
             instant::show(at),
-            place.home().map_or("", |_| ". If the home was moved since, ask the operator for it")
+            place.home().map_or("", |_| ASK_OPERATOR)
         ),
         other => return absent_or_fault(place, other),
     };
