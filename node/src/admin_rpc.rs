@@ -159,13 +159,27 @@ impl AdminParts {
             Err(error) => {
                 let old = self.upgrade.old_nodes().await;
                 let named = (!old.is_empty()).then(|| Status::failed_precondition(old.join("; ")));
-                return Err(named.unwrap_or_else(|| status(error.into())));
+                return Err(named.unwrap_or_else(|| self.without_quorum(error.into())));
             }
         };
         if !CALLS_AT_ANY_LEVEL.contains(&name) {
             self.check_level()?;
         }
         Ok(AdminCall { context, view })
+    }
+
+    /// Names the way out when the system group cannot be read.
+    fn without_quorum(&self, mut failure: Failure) -> Status {
+        // Raft describes a missing quorum with the sets of its members.
+        if failure.detail.contains('{') {
+            "the metadata cannot be read now: too few nodes answer; try again"
+                .clone_into(&mut failure.detail);
+        }
+        if !self.metadata.is_removed() {
+            failure.detail += ". If this lasts, ";
+            failure.detail += skep_ports::WarningKind::NoQuorum.next_step().unwrap_or_default();
+        }
+        status(failure)
     }
 
     /// Refuses a call while the cluster must still rise.

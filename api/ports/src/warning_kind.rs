@@ -197,11 +197,13 @@ kinds! {
         {count}; `skep unreadable` lists their files" after [FilesUnreadable];
     FilesUnreadable files_unreadable() Critical
         "some files are unreadable; `skep unreadable` lists them"
-        next "bring failed nodes and disks back, or run `skep backup fill TARGET`, before you \
-        delete anything";
+        next "bring failed nodes and disks back, or run `skep backup fill TARGET`; only if \
+        neither helps, delete those files or old versions, also from the recycle bin, and run \
+        `skep purge`";
     TooManyFailures too_many_failures(node) Critical
         "as node {node} sees it, more nodes or devices have failed than the cluster survives"
-        next "bring the failed nodes and disks back, and remove none";
+        next "bring the failed nodes and disks back; only if they are gone for good, run `skep \
+        node remove NAME` or `skep device remove ID`, and then `skep backup fill TARGET`";
     RedundancyReduced redundancy_reduced() Fault "redundancy is not full"
         next "follow the repair with `skep progress`"
         after [NodeSilent, DeviceFailed, DeviceReindexing, VoterMissing, NoQuorum, FilesUnreadable,

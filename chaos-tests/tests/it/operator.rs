@@ -149,14 +149,25 @@ async fn dead_nodes_are_removed_after_a_recovery() {
     }
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     fill(&cluster).await;
+    let home = cluster.client(0).put("/personal-files/own", vec![7; 200_000].into()).await;
+    assert_eq!(home, Outcome::Acknowledged);
     cluster.kill_nodes(&[1, 2]);
+    refused(&cluster, 0, "node replace n2", "run `skep recover` only if").await;
     run(&cluster, 0, "recover --group system --yes").await;
     refused(&cluster, 0, "node remove n2 --yes", "skep recover --group pydiods1").await;
     run(&cluster, 0, "recover --group pydiods1 --yes").await;
     run(&cluster, 0, "recover --group personal --yes").await;
     refused(&cluster, 0, "node remove n2 --yes", "would be lost").await;
+    assert!(cluster.skep(0, &["unreadable"]).err.contains("not final"));
+    assert!(run(&cluster, 0, "node remove n2 --force").await.contains("would be lost"));
     run(&cluster, 0, "node remove n2 --yes --force").await;
     run(&cluster, 0, "node remove n3 --yes --force").await;
+    let listed = wait_for("the final count", LIMIT, async || {
+        let output = cluster.skep(0, &["unreadable"]);
+        if output.err.contains("not final") { Err(output.err) } else { output.into_stdout() }
+    })
+    .await;
+    assert!(listed.contains("/admin/own"), "{listed}");
     until(&cluster, 0, "a profile for one node", |now| now["pools"][0]["code"] == "1+0").await;
 
     // The removed nodes are a majority of the old voters, but must not serve anybody.

@@ -6,6 +6,7 @@ use skep_cluster::admin_wire::{
     Datasource, ListDatasourcesReply, ListDatasourcesRequest, ListPoliciesReply,
     ListPoliciesRequest, ListUnreadableReply, ListUnreadableRequest, Policy, UnreadableVersion,
 };
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::DatasourceId;
 use skep_placement::profile::Code;
@@ -13,6 +14,15 @@ use skep_ports::NewDatasource;
 use tonic::Status;
 
 use super::{AdminCall, AdminParts, status};
+
+/// Names the home in a path by its user's login. The home of a deleted user keeps its id.
+fn with_login(view: &SystemView, path: String) -> String {
+    let named = path.split('/').find_map(|name| {
+        let user = view.user(name.parse().ok()?).ok()??;
+        Some(path.replacen(name, &user.login, 1))
+    });
+    named.unwrap_or(path)
+}
 
 impl AdminParts {
     pub(super) async fn list_datasources(
@@ -73,7 +83,7 @@ impl AdminParts {
         };
         let versions = page.versions.into_iter().map(|version| {
             let meta::UnreadableVersion { path, number, is_current } = version;
-            UnreadableVersion { path, number, is_current }
+            UnreadableVersion { path: with_login(&call.view, path), number, is_current }
         });
         let next = page.next.map(|meta::UnreadableQuery { after_entry, after_number, .. }| {
             ListUnreadableRequest { datasource, after_entry, after_number }

@@ -76,6 +76,7 @@ fn damage_fails_a_fill_that_can_be_repeated(site: &BackupSite) {
     damaged[100_000] ^= 1;
     fs::write(&pack, damaged).unwrap();
     site.refuses("backup fill to", "1 chunks are damaged or missing in the target");
+    site.refuses("backup fill to", "`skep purge`. Before you delete anything, end the restore");
     assert!(site.run("status --json").contains("the restore is unfinished"));
     fs::write(&pack, intact).unwrap();
     assert_eq!(site.json("backup fill to")["restored_chunks"], 1);
@@ -143,6 +144,10 @@ async fn a_killed_run_is_continued_and_outlasts_a_purge() {
     site.run("backup unlock to");
     site.run("backup prune to --keep-last 1 --yes");
     assert!(site.json("backup verify to")["stored_bytes"].as_u64().unwrap() < 1_000_000);
+    assert!(site.json("backup verify to --sample 1")["read_bytes"].as_u64() > Some(0));
+    assert!(site.run("backup verify to --sample 1").contains("only a sample"));
+    site.refuses("backup extract to common-files/doomed --to new", "with --backup");
+    site.refuses("backup extract to doomed --to new", "a path begins with");
     site.run("backup extract to common-files --to new");
     site.assert_extracted("new/kept", 300_000);
 }

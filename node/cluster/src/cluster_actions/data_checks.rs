@@ -8,6 +8,7 @@ use skep_chunks::workers::loss::is_unchecked;
 use skep_metadata::wire::meta::v1::{self as meta, answer, query};
 use skep_placement::cluster_view::{ClusterView, DeviceState};
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId};
+use skep_ports::ActionMode;
 use skep_ports::error_code::{ErrorCode, Failure};
 use tokio::time::Instant;
 
@@ -101,6 +102,23 @@ impl ActionRequest<'_> {
         let lost = map.view.devices().filter(|device| is_lost(&device.id)).count();
         let step = meta::RemovalStep::Abandon.into();
         Ok(meta::Removal { step, lost_devices_was: lost as u64, ..self.begin_removal(id) })
+    }
+
+    /// Describes the loss that a forced removal of dead devices accepts. Only a dry run looks for
+    /// it, so that the removal itself never waits.
+    pub(super) async fn forced_loss(
+        &self,
+        devices: &[DeviceId],
+    ) -> Result<Option<String>, Failure> {
+        let map = self.map()?;
+        if !self.force || devices.iter().all(|id| map.view.state(*id) == DeviceState::Lost) {
+            return Ok(None);
+        }
+        if self.mode == ActionMode::Apply {
+            return Ok(Some("files with too few shards elsewhere are lost".to_owned()));
+        }
+        let refusal = self.check_survival(&map, devices).await.err();
+        Ok(refusal.map(|refusal| format!("--force overrides this refusal: {}", refusal.detail)))
     }
 
     /// Checks that each chunk on the `abandoned` devices has enough shards on responding ones.

@@ -103,8 +103,11 @@ impl ActionRequest<'_> {
             let message = format!("device {id} has been replaced by device {} already", new.id);
             return Ok(PreparedAction { message, ..self.abandon_device(&old).await? });
         }
+        let loss;
         let (removal, fate) = if !self.device_responds(&old).await {
-            (self.abandon(id, &[DeviceId(id)]).await?, "its data is rebuilt")
+            loss = self.forced_loss(&[DeviceId(id)]).await?;
+            let fate = loss.as_deref().unwrap_or("its data is rebuilt");
+            (self.abandon(id, &[DeviceId(id)]).await?, fate)
         } else if path.as_ref().is_some_and(|path| *path != old.label) {
             (self.begin_removal(id), "keep it mounted until the cluster has removed it")
         } else {
@@ -151,9 +154,11 @@ impl ActionRequest<'_> {
 
     async fn abandon_device(&self, device: &meta::DeviceRecord) -> Result<PreparedAction, Failure> {
         let removal = self.abandon(device.id, &[DeviceId(device.id)]).await?;
+        let loss = self.forced_loss(&[DeviceId(device.id)]).await?;
+        let fate = loss.as_deref().unwrap_or("its data is rebuilt on the other devices");
         let outcome = match device.state() {
-            DeviceState::Lost => "has been removed already",
-            _ => "does not answer and is declared lost; its data is rebuilt on the other devices",
+            DeviceState::Lost => "has been removed already".to_owned(),
+            _ => format!("does not answer and is declared lost; {fate}"),
         };
         Ok(prepared(What::RemoveDevice(removal), format!("device {} {outcome}", device.id)))
     }

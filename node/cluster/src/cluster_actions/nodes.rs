@@ -93,11 +93,12 @@ impl ActionRequest<'_> {
         }
         let removal = self.abandon(node.id, &devices).await?;
         let removal = meta::Removal { awaits_successor: true, ..removal };
-        let message = format!(
+        let mut message = format!(
             "{} is declared lost, and its name is free; the profiles are kept until a new node has \
              joined",
             title(&node)
         );
+        message.extend(self.forced_loss(&devices).await?.map(|loss| format!("; {loss}")));
         Ok(prepared(What::RemoveNode(removal), message))
     }
 
@@ -127,10 +128,13 @@ impl ActionRequest<'_> {
     }
 
     async fn abandon_node(&self, node: &meta::NodeRecord) -> Result<PreparedAction, Failure> {
-        let removal = self.abandon(node.id, &self.devices_on(node)?).await?;
+        let devices = self.devices_on(node)?;
+        let removal = self.abandon(node.id, &devices).await?;
+        let loss = self.forced_loss(&devices).await?;
+        let fate = loss.as_deref().unwrap_or("its data is rebuilt on the other nodes");
         let outcome = match node.state() {
-            NodeState::Removed => "has been removed already",
-            _ => "does not answer and is declared lost; its data is rebuilt on the other nodes",
+            NodeState::Removed => "has been removed already".to_owned(),
+            _ => format!("does not answer and is declared lost; {fate}"),
         };
         let mut message = format!("{} {outcome}", title(node));
         let replacement = What::RemoveNode(meta::Removal { awaits_successor: true, ..removal });
@@ -143,7 +147,7 @@ impl ActionRequest<'_> {
                 refusal.detail += hint;
                 return Err(refusal);
             }
-            if self.mode == ActionMode::DryRun {
+            if self.mode == ActionMode::DryRun && loss.is_none() {
                 message += hint;
             }
         }

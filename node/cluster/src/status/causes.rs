@@ -34,7 +34,8 @@ pub fn of_status(status: &ClusterStatus, now_seconds: u64) -> Vec<WarningCause> 
 /// Returns the causes in the order of their first faults, but a shortage of room last.
 pub fn of(faults: &[&Warning]) -> Vec<WarningCause> {
     use WarningKind::{
-        AllDevicesFull, DeviceNearlyFull, NoQuorum, NodeRemoved, NodeSilent, RoomShort, Unknown,
+        AllDevicesFull, DeviceNearlyFull, NoQuorum, NodeRemoved, NodeSilent, RoomShort,
+        TooManyFailures, Unknown,
     };
     let is_present = |kind: &WarningKind| faults.iter().any(|fault| fault.kind == *kind);
     // No member answers a removed node, so it cannot judge the cluster.
@@ -48,9 +49,13 @@ pub fn of(faults: &[&Warning]) -> Vec<WarningCause> {
             cause.warnings.push(text.clone());
             continue;
         }
-        // No node can be replaced without a quorum or a served level, which have their own advice.
-        let may_replace = ![NoQuorum, WarningKind::NotServed].iter().any(is_present);
-        let step = kind.next_step().filter(|_| kind != NodeSilent || may_replace);
+        // These faults would make the step fail, and have their own advice.
+        let obstacles: &[WarningKind] = match kind {
+            NodeSilent => &[NoQuorum, WarningKind::NotServed, TooManyFailures],
+            TooManyFailures => &[NoQuorum],
+            _ => &[],
+        };
+        let step = kind.next_step().filter(|_| !obstacles.iter().any(is_present));
         let next_step = step.map(str::to_owned);
         causes.push(WarningCause { kind, warnings: vec![text.clone()], next_step });
     }
@@ -89,6 +94,9 @@ mod tests {
         ];
         assert_eq!(texts(&faults), [1, 2, 0].map(|place| faults[place].to_string()));
         assert_eq!(of(&faults)[0].next_step, None);
+        let beyond = Warning::too_many_failures(1);
+        assert_eq!(of(&[&beyond, faults[2]])[0].next_step, None);
+        assert_eq!(of(&[&beyond, faults[1]])[1].next_step, None);
     }
 
     #[test]

@@ -94,7 +94,9 @@ pub(super) fn sum_up(
     counted: &BTreeMap<u64, DatasourceCounters>,
 ) {
     let is_whole = |DatasourceCounters { totals, .. }: &DatasourceCounters| {
-        map.is_scanned(totals) && totals.damaged_chunks + totals.silent_chunks == 0
+        // The first scan of a new node takes seconds, but has nothing to find.
+        let is_new = status.nodes.len() == 1 && totals.chunks == 0;
+        (is_new || map.is_scanned(totals)) && totals.damaged_chunks + totals.silent_chunks == 0
     };
     // The count of chunks on unresponsive devices lags, so check the device states as well.
     let is_missed = |device: &DeviceStatus| {
@@ -112,6 +114,7 @@ pub(super) fn sum_up(
     let moves_replicas =
         |worker: &WorkerStatus| worker.name == WorkerName::Membership.as_str() && worker.queue > 0;
     status.settled = status.full_redundancy
+        && counted.values().all(|counters| map.is_scanned(&counters.totals))
         && !status.workers.iter().any(moves_replicas)
         && (status.repair_queue == 0 || is_parked(status, map))
         && status.pools.iter().all(|pool| pool.next_profile.is_none())

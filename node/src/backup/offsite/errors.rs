@@ -77,6 +77,11 @@ pub(crate) enum OffsiteError {
     WrongChunk(String),
     #[error("the backup has no {path:?}; a path begins with one of: {}", known.join(", "))]
     NoSuchPath { path: String, known: Vec<String> },
+    #[error(
+        "the backup has no {0:?}. If that was deleted before, look in the folder `recycle_bin` of \
+         its workspace or home, or choose an older backup from `skep backup list` with --backup"
+    )]
+    NoSuchFile(String),
     #[error("{} is not empty, and nothing is ever overwritten; use an empty folder", .0.display())]
     NotEmpty(PathBuf),
     #[error(

@@ -63,6 +63,9 @@ impl Extraction<'_> {
         let (trees, known) = (selection::select(&system, path, to)?, selection::tops(&system)?);
         let homes = HomeNames::read(&system)?;
         drop(system);
+        if trees.is_empty() {
+            return Err(OffsiteError::NoSuchPath { path: path.to_owned(), known });
+        }
         let (mut done, mut is_found) = (ExtractedFiles::default(), false);
         for mut tree in trees {
             for group in std::mem::take(&mut tree.groups) {
@@ -76,7 +79,7 @@ impl Extraction<'_> {
             }
         }
         if !is_found {
-            return Err(OffsiteError::NoSuchPath { path: path.to_owned(), known });
+            return Err(OffsiteError::NoSuchFile(path.to_owned()));
         }
         let synced = fs::File::open(to).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
         synced.map_err(FileError::at("sync", to))?;

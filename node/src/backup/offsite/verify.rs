@@ -99,11 +99,19 @@ async fn check_packs(
 ) -> Result<Vec<String>, OffsiteError> {
     let mut cursor = String::new();
     let packs = iter::from_fn(move || catalog.next_pack(&mut cursor).transpose());
-    let checks = stream::iter(packs).map(|pack| async move {
-        let pack: Pack = pack?;
-        let is_read = is_drawn(percent) || catalog.damaged.contains(&pack.name);
-        let is_damaged = pack.is_broken || (is_read && !is_intact(catalog, &pack).await?);
-        Ok::<_, OffsiteError>(CheckedPack { pack, is_read, is_damaged })
+    // The pack with this byte is read in any case, so that a small sample is not empty.
+    let (sure_byte, mut end) = (random_below(catalog.stored_bytes.max(1)), 0_u64);
+    let checks = stream::iter(packs).map(move |pack| {
+        let start = end;
+        end += pack.as_ref().map_or(0, |pack| pack.size_bytes);
+        let is_sure = percent > 0 && (start..end).contains(&sure_byte);
+        async move {
+            let pack: Pack = pack?;
+            let is_drawn = is_sure || random_below(100) < u64::from(percent);
+            let is_read = is_drawn || catalog.damaged.contains(&pack.name);
+            let is_damaged = pack.is_broken || (is_read && !is_intact(catalog, &pack).await?);
+            Ok::<_, OffsiteError>(CheckedPack { pack, is_read, is_damaged })
+        }
     });
     let mut checks = checks.buffer_unordered(catalog.target.location.packs_in_flight());
     let mut damaged = Vec::new();
@@ -180,8 +188,8 @@ async fn is_intact(catalog: &Catalog, pack: &Pack) -> Result<bool, OffsiteError>
     Ok(target.read(&pack::object_name(&pack.name), None, check).await?.is_some())
 }
 
-fn is_drawn(percent: u8) -> bool {
-    let mut random = [0; 4];
+fn random_below(limit: u64) -> u64 {
+    let mut random = [0; 8];
     System.fill(&mut random);
-    u32::from_le_bytes(random) % 100 < u32::from(percent)
+    u64::from_le_bytes(random) % limit
 }

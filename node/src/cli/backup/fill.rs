@@ -13,7 +13,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use prost::Message;
 use serde::Serialize;
 use skep_cluster::admin_wire::offsite_request::What;
-use skep_cluster::admin_wire::{OffsiteRequest, PlanBackupRequest};
+use skep_cluster::admin_wire::{OffsiteRequest, PlanBackupRequest, StatusRequest};
 use skep_cluster::config::Config;
 use skep_cluster::master_key::MasterKey;
 use skep_metadata::wire::meta::v1::{
@@ -33,6 +33,7 @@ use crate::backup::offsite::target::IfNew;
 use crate::backup::offsite::work_meter::WorkMeter;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
+use crate::cli::files::unreadable::silent_devices;
 use crate::cli::{ConfigSource, output};
 
 const FIRST_PAGE: RepairQuery = RepairQuery { after: None, limit: 1_000 };
@@ -69,14 +70,19 @@ impl FillArguments {
         let config = self.source.load()?;
         let calls = BackupCalls(Admin::of(&config, None)?);
         let done = self.restore(&config, &calls).await?;
+        let status = calls.0.ask(async |it| it.status(StatusRequest {}).await).await?;
+        if let Some(why) = silent_devices(&serde_json::from_str(&status.json).unwrap_or_default()) {
+            output::note(&format!("more files may need a fill, because {why}"));
+        }
+        let is_restoring = calls.require_contents().await.is_err();
         // A restore leaves this worker paused, so its last step can be repeated.
         if done.restored_chunks + done.missing_chunks == 0
-            && calls.require_contents().await.is_ok()
+            && !is_restoring
             && !calls.is_paused(WorkerName::Backup).await?
         {
             return Err(CliError::failed(
-                "nothing was restored, because this cluster is not being restored, and can read \
-                 all its files; a restore or a drill begins on empty nodes",
+                "nothing was restored, because this cluster is not being restored, and knows of \
+                 no unreadable file; a restore or a drill begins on empty nodes",
             ));
         }
         let is_finished = done.missing_chunks == 0 || self.accept_loss;
@@ -88,12 +94,15 @@ impl FillArguments {
             output::line(format!("restored {} chunks ({size})", done.restored_chunks));
         });
         let loss = format!(
-            "{} chunks are damaged or missing in the target; `skep unreadable` lists their files",
+            "{} chunks are damaged or missing in the target; `skep unreadable` lists their files. \
+             The status is critical and backups fail until they are back or gone. First try old \
+             disks and other targets. Only if nothing helps, delete those files or old versions, \
+             also from the recycle bin, and run `skep purge`",
             done.missing_chunks
         );
         if !is_finished {
-            let advice = "fill from another target, or give them up with --accept-loss";
-            return Err(CliError::failed(loss).with_detail(advice));
+            let end = ". Before you delete anything, end the restore with --accept-loss";
+            return Err(CliError::failed(loss + if is_restoring { end } else { "" }));
         }
         if done.missing_chunks > 0 {
             output::note(&loss);

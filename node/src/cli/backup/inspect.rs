@@ -55,7 +55,7 @@ impl VerifyArguments {
             Ok(verify_target(&target, &scratch, &backups, self.sample, &meter).await?)
         });
         let found = work.await?;
-        options.print(&found, || show_verification(&found));
+        options.print(&found, || show_verification(&found, self.sample));
         if let Some(why) = &found.not_noted {
             output::note(&format!("the next run will not know of the damage: {why}"));
         }
@@ -70,13 +70,16 @@ impl VerifyArguments {
     }
 }
 
-fn show_verification(found: &Verification) {
+fn show_verification(found: &Verification, percent: u8) {
     for pack in &found.damaged_packs {
         output::line(format!("damaged: {pack}"));
     }
     for BackupCondition { id, damaged_metadata, missing_chunks } in &found.backups {
         output::line(match (*damaged_metadata, *missing_chunks) {
             (true, _) => format!("{id}: its metadata is damaged or missing"),
+            (false, 0) if percent < 100 => {
+                format!("{id}: nothing is missing, but only a sample was checked for damage")
+            }
             (false, 0) => format!("{id}: complete"),
             (false, count) => format!("{id}: {count} chunks are damaged or missing"),
         });

@@ -86,7 +86,8 @@ impl BackupRunArguments {
         }
         let recorded = calls.retry(command(What::End(end.clone()))).await;
         recorded.map_err(|error| error.with_detail("the backup is stored, but not recorded"))?;
-        if lost == 0 { Ok(()) } else { Err(CliError::failed(end.error)) }
+        let advice = skep_ports::WarningKind::FilesUnreadable.next_step().unwrap_or_default();
+        if lost == 0 { Ok(()) } else { Err(CliError::failed(end.error).with_detail(advice)) }
     }
 
     async fn copy(

@@ -200,8 +200,8 @@ fn next_steps(survey: &Value) -> String {
         _ => node["node"].to_string(),
     });
     let commands: Vec<String> = silent.map(|name| format!("  skep node remove {name}")).collect();
-    let check = "`skep unreadable` lists the files that lack shards, and `skep backup fill TARGET` \
-                 restores them from an off-site backup";
+    let check = "last, run `skep backup fill TARGET` if you have an off-site backup; `skep \
+                 unreadable` then lists the files that still lack shards";
     if commands.is_empty() {
         return check.to_owned();
     }

@@ -65,7 +65,11 @@ fn screen_rows(lines: &[String]) -> usize {
 
 pub(super) fn room(status: &Value) -> String {
     let Some(usable) = status["usable_bytes"].as_u64().map(output::bytes) else {
-        return "room: unknown; too few devices work, or the node runs an older release".to_owned();
+        let why = match status.get("usable_bytes") {
+            Some(_null) => "too few devices work, or they have not reported their sizes yet",
+            None => "the node runs an older release",
+        };
+        return format!("room: unknown; {why}");
     };
     let room = StatusRow(&status["room"]);
     let limit = room.0["limited_by"].as_str().map(|names| format!("; limited by {names}"));
@@ -139,6 +143,12 @@ mod tests {
             "last good off-site backup: 5 hours ago; no schedule",
         ];
         assert_eq!(lines(&with_a_dead_node(), 100 + 5 * 3_600), expected);
+    }
+
+    #[test]
+    fn only_a_status_without_room_blames_the_release() {
+        assert!(room(&json!({})).contains("older release"));
+        assert!(room(&json!({"usable_bytes": null})).contains("too few devices"));
     }
 
     #[test]
