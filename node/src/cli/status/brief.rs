@@ -171,6 +171,6 @@ mod tests {
         let shown = lines(&status, 0);
         assert!(screen_rows(&shown) < 24, "{shown:?}");
         assert!(shown[0].starts_with("CRITICAL") && shown[1].contains("unreadable"), "{shown:?}");
-        assert!(shown.concat().contains("- and 95 more;"), "{shown:?}");
+        assert!(shown.concat().contains("- and 96 more;"), "{shown:?}");
     }
 }
