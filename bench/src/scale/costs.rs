@@ -17,8 +17,9 @@ use crate::processes;
 use crate::workload::as_f64;
 
 const IDLE_WATCH: Duration = Duration::from_secs(20);
-/// The real time for which each kind of request is sent.
-const REQUESTS_WATCH: Duration = Duration::from_secs(5);
+/// The time for which each kind of request is sent, by the slowed clock. A node repeats its last
+/// metrics for 200 ms, so a shorter time would count no calls.
+const REQUESTS_WATCH: Duration = Duration::from_millis(350);
 /// The unmeasured requests through each node, which open its connections to the others.
 const WARM_UP_REQUESTS: usize = 8;
 
@@ -88,7 +89,7 @@ async fn request_work(
     clients.run_singly(&mut connections, |served| served == WARM_UP_REQUESTS * nodes).await?;
     let send = async {
         let begun = Instant::now();
-        let is_done = |_served| begun.elapsed() > REQUESTS_WATCH;
+        let is_done = |_served| begun.elapsed() > REQUESTS_WATCH * slowdown;
         Ok((clients.run_singly(&mut connections, is_done).await?, begun.elapsed()))
     };
     // At full speed, the idle work of many nodes would outweigh that of a single client.
