@@ -158,11 +158,15 @@ fn listed(
     })
 }
 
-/// Marks the files whose content is blocked. It reads nothing for them in a group that has none.
+/// Marks the files whose content is blocked. A listing reads nothing for them in a group that has
+/// none. For a single file, the lookups cost less than the scans that would show that.
 pub(super) fn mark_blocked(state: &dyn ReadState, shown: &mut [Entry]) -> Result<(), StateError> {
-    let has_infected = read::rows::<InfectedKey>(state, &[], Direction::Forward).next().is_some();
-    let has_withheld = read::rows::<WithheldKey>(state, &[], Direction::Forward).next().is_some();
-    if !has_infected && !has_withheld {
+    let is_single = shown.len() <= 1;
+    let may_be_infected =
+        is_single || read::rows::<InfectedKey>(state, &[], Direction::Forward).next().is_some();
+    let may_be_withheld =
+        is_single || read::rows::<WithheldKey>(state, &[], Direction::Forward).next().is_some();
+    if !may_be_infected && !may_be_withheld {
         return Ok(());
     }
     // A file that the caller may not read is shown without its size.
@@ -174,9 +178,9 @@ pub(super) fn mark_blocked(state: &dyn ReadState, shown: &mut [Entry]) -> Result
             let Some(version) = read::get(state, &key)? else { continue };
             content = ContentId(version.content);
         }
-        if has_infected && read::get(state, &InfectedKey { content })?.is_some() {
+        if may_be_infected && read::get(state, &InfectedKey { content })?.is_some() {
             file.set_blocked(VerdictKind::Infected);
-        } else if has_withheld && read::get(state, &WithheldKey { content })?.is_some() {
+        } else if may_be_withheld && read::get(state, &WithheldKey { content })?.is_some() {
             file.set_blocked(VerdictKind::Withheld);
         }
     }

@@ -117,6 +117,19 @@ fn small_changes_touch_the_listed_rows() {
     assert!(found == fs::read_to_string(EXPECTED).unwrap(), "row_counts.txt should be:\n{found}");
 }
 
+#[test]
+fn the_stat_of_a_plain_file_scans_nothing() {
+    let mut group = Group::datasource_at(Level::NEWEST);
+    group.put("/a", b"1").unwrap();
+    let state = group.store.snapshot();
+    let state = WatchedState { state, looked_up: Mutex::default(), scans: Mutex::default() };
+    let stat = StatQuery { path: path("/a"), with_meta: true, ..StatQuery::default() };
+    let asked = Query { what: Some(query::What::Stat(stat)), reach: None };
+    let found = skep_metadata::query::answer(&state, group.kind, &asked).unwrap().what;
+    assert!(matches!(found, Some(answer::What::Entry(_))), "{found:?}");
+    assert_eq!(listed(state.scans.into_inner().unwrap().into_iter()), "0");
+}
+
 /// Answers a query, and counts the by-id rows that it has looked up.
 fn by_id_reads(group: &Group, what: query::What) -> (answer::What, usize) {
     let state = group.store.snapshot();
