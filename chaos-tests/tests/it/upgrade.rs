@@ -8,6 +8,7 @@ mod old_cluster;
 pub(crate) mod release;
 mod rolling;
 mod stored_data;
+mod zones;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -181,7 +181,7 @@ pub(super) async fn form(
 }
 
 /// Restarts a node with another binary, after it has missed at least `missed` files.
-async fn replace(
+pub(super) async fn restart(
     cluster: &mut ManualCluster,
     load: &Load,
     index: usize,
@@ -199,6 +199,17 @@ async fn replace(
     cluster.wait_ready(index).await;
     load.state.lock().await.nodes.push(cluster.client(index));
     load.wait_for_files(10).await;
+}
+
+/// Like [`restart`], and checks the three replicas of each group afterwards.
+async fn replace(
+    cluster: &mut ManualCluster,
+    load: &Load,
+    index: usize,
+    binary: &Path,
+    missed: usize,
+) {
+    restart(cluster, load, index, binary, missed).await;
     assert_intact(cluster).await;
     if missed > SNAPSHOT_COMMANDS {
         let installed = cluster.client(index).counter("skep_raft_snapshots_installed_total").await;
@@ -216,7 +227,7 @@ async fn lead(cluster: &ManualCluster, node: u64) {
 
 /// A client behind a load balancer. It writes each file through one node and reads it through the
 /// next, without retries.
-struct Load {
+pub(super) struct Load {
     state: Arc<Mutex<LoadState>>,
     task: JoinHandle<()>,
 }
@@ -228,7 +239,7 @@ struct LoadState {
 }
 
 impl Load {
-    fn start(cluster: &ManualCluster) -> Self {
+    pub(super) fn start(cluster: &ManualCluster) -> Self {
         let nodes = (0..3).map(|index| cluster.client(index)).collect();
         let state = Arc::new(Mutex::new(LoadState { nodes, files: 0 }));
         let shared = Arc::clone(&state);
@@ -257,7 +268,7 @@ impl Load {
     }
 
     /// Ends the load, and reads all its files again.
-    async fn check(self, client: &Client) {
+    pub(super) async fn check(self, client: &Client) {
         self.state.lock().await.nodes.clear();
         self.task.await.unwrap();
         let files = self.state.lock().await.files;
