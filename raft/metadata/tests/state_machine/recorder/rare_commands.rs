@@ -110,6 +110,24 @@ fn a_late_report_does_not_bring_back_a_deleted_webhook() {
 }
 
 #[test]
+fn blocked_contents_are_rechecked_only_while_scanning_is_on() {
+    let mut group = at_newest_level(made());
+    let recheck = || cluster_command::What::RecheckBlocked(true);
+    assert!(cluster(&mut group, recheck()).is_err());
+    let settings = meta::ScannerSettings {
+        enabled: true,
+        address: "/run/clamd.ctl".to_owned(),
+        ..Default::default()
+    };
+    let put = || cluster_command::What::PutScanner(settings.clone());
+    for what in [put(), recheck(), put()] {
+        cluster(&mut group, what).unwrap();
+    }
+    let expected = meta::ScannerSettings { recheck_round: 1, ..settings };
+    assert_eq!(group.view().scanner().unwrap(), Some(&expected));
+}
+
+#[test]
 fn a_sync_folder_is_switched_once() {
     let mut group = at_newest_level(made());
     add_user(&mut group, ANA, "ana");
