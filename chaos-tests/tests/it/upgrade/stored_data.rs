@@ -12,7 +12,7 @@ use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::skep_binary;
 use skep_chaos_tests::skipped::is_short_run;
 
-use super::answers::assert_same_answers;
+use super::answers::{assert_same_answers, assert_same_pools};
 use super::release::{Release, format_at, newest_level};
 use super::{assert_intact, command, edit, json, output, refused, skep, succeeds};
 use crate::backup::store;
@@ -29,6 +29,9 @@ async fn the_cluster_of_each_release_opens_whole_and_is_upgraded() {
             assert_eq!(json(&cluster, 0, "upgrade hold").await["held"], true);
         }
         assert_same_answers(&cluster, 2).await;
+        if release.level >= 5 {
+            assert_same_pools(&cluster).await;
+        }
         assert_intact(&cluster).await;
         for index in 0..3 {
             assert_eq!(cluster.client(index).counter("skep_chunks_repaired_total").await, Ok(0));
@@ -199,8 +202,21 @@ pub(super) async fn unpack(release: &Release) -> ManualCluster {
             list.to_string()
         });
         record_inode(&folder.join("d1/skep-device.json"));
+        forget_mounts(&folder.join("node/backup-targets.json"));
     }
     cluster
+}
+
+/// Removes the recording machine's mounts from a node's notes on its backups, if it has any. A
+/// backup below one of them, such as `/tmp`, would be refused wherever that is no mount.
+fn forget_mounts(notes: &Path) {
+    if notes.exists() {
+        edit(notes, |text| {
+            let mut stored: Value = serde_json::from_str(&text).unwrap();
+            stored["mount_points"] = json!([]);
+            stored.to_string()
+        });
+    }
 }
 
 /// Makes an unpacked device count as the original. `skep device adopt` would rebuild its index, and

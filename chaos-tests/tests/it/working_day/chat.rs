@@ -17,12 +17,14 @@ pub(crate) struct ChatClient {
     position: Option<Value>,
     /// Every text that has arrived, in order. Duplicates are not removed.
     pub(crate) heard: Vec<String>,
+    /// The pieces of those texts that mention somebody. Every second piece is a mention.
+    pub(crate) pieces: Vec<Vec<String>>,
 }
 
 impl ChatClient {
     pub(super) fn new(token: &str, room: &str) -> Self {
         let (token, room) = (token.to_owned(), room.to_owned());
-        Self { token, room, socket: None, position: None, heard: Vec::new() }
+        Self { token, room, socket: None, position: None, heard: Vec::new(), pieces: Vec::new() }
     }
 
     /// Creates a client that also hears the messages from before it joins.
@@ -59,6 +61,9 @@ impl ChatClient {
             match self.receive().await {
                 Some(frame) if frame["Message"].is_string() => {
                     self.heard.push(super::text(&frame["Message"]));
+                    if let Some(pieces) = frame["Pieces"].as_array() {
+                        self.pieces.push(pieces.iter().map(super::text).collect());
+                    }
                     self.position = Some(frame["Position"].clone());
                 }
                 Some(frame) if frame["@type"] != "error" => {}
