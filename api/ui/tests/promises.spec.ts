@@ -169,8 +169,7 @@ test('an attachment stays the file that was sent @long', async ({ page, admin })
 });
 
 test('a draft and an unsent message outlast the chat’s panel @long', async ({ page, admin }) => {
-  let release!: () => void;
-  const released = new Promise<void>((resolve) => (release = resolve));
+  const { promise: released, resolve: release } = Promise.withResolvers<void>();
   await page.routeWebSocket('**/ws/chat', (socket) => {
     const server = socket.connectToServer();
     socket.onMessage(async (frame) => {
