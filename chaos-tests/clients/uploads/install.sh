@@ -3,7 +3,7 @@
 set -eu
 mkdir -p "$1/bin"
 cd "$1"
-npm install --silent --ignore-scripts --prefix . webdav@5.11.0
+npm install --silent --ignore-scripts --prefix . webdav@5.12.1
 cat >pom.xml <<POM
 <project>
   <modelVersion>4.0.0</modelVersion>

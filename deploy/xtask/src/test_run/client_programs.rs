@@ -11,8 +11,9 @@ use crate::fault::Fault;
 use crate::packages::{self, DebianPackage, on_path};
 use crate::{output, target};
 
+const PYTHON_VERSION: &str = include_str!("../../../../.python-version").trim_ascii();
 const REQUIREMENTS: &str = include_str!("../../../../chaos-tests/clients/requirements.txt");
-const NC_PY_API: &str = "nc-py-api==0.30.3";
+const NC_PY_API: &str = "nc-py-api==0.31.0";
 const JOPLIN: &str = "joplin@3.5.1";
 
 const QUICK: &[DebianPackage] = &[
@@ -50,7 +51,9 @@ const LONG: &[DebianPackage] = &[
 pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
     let [python, rclone, joplin, minio, nextcloud, nginx, haproxy, webdav] = folders()?;
     packages::ensure_if_possible(QUICK);
-    install(&python, "pip", Command::new("python3").args(["-m", "venv"]));
+    // This also replaces an environment that another version of Python has left behind.
+    let mut venv = Command::new(format!("python{PYTHON_VERSION}"));
+    install(&python, &format!("pip{PYTHON_VERSION}"), venv.args(["-m", "venv", "--clear"]));
     let mut pip = Command::new(python.join("bin/pip"));
     pip.args(["install", "--quiet", "--disable-pip-version-check"]);
     let wanted = REQUIREMENTS.lines().filter(|line| options.long || !line.ends_with("# long"));
