@@ -62,9 +62,9 @@ impl Preload {
         let library = path(LIBRARY);
         let source = path("preload.c");
         fs::write(&source, include_str!("preload/preload.c")).map_err(cannot)?;
-        let words = ["-O2", "-shared", "-fPIC", "-o", &library, &source, "-ldl"];
+        let words = ["-std=c23", "-O2", "-shared", "-fPIC", "-o", &library, &source, "-ldl"];
         let built = child::output_of(Path::new("cc"), &words).await;
-        built.map_err(|fault| fault.advise("This study needs a C compiler and glibc"))?;
+        built.map_err(|fault| fault.advise("This study needs a C23 compiler and glibc"))?;
         let control_path = path("control");
         let control = File::create_new(&control_path).map_err(cannot)?;
         control.set_len(CONTROL_BYTES).map_err(cannot)?;

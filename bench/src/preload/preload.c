@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #define REAL(name) \
-    static __typeof__(name) *real; \
+    static typeof(name) *real; \
     if (!real) real = dlsym(RTLD_NEXT, #name)
 #define SECOND 1000000000LL
 /* Longer times are cut to these, so that no sum or product overflows. */
@@ -48,7 +48,7 @@ static volatile struct control {
     /* For each port of a peer, the port to connect to. For other ports, 0. */
     uint16_t routes[1 << 16];
 } *control;
-_Static_assert(offsetof(struct control, routes) == 6176, "preload.rs knows this layout");
+static_assert(offsetof(struct control, routes) == 6176, "preload.rs knows this layout");
 
 /* The Unix time at which the monotonic clock was 0. */
 static nanos boot;
@@ -118,7 +118,7 @@ int epoll_wait(int poll, struct epoll_event *events, int count, int millis) {
     return real(poll, events, count, millis);
 }
 
-int nanosleep(const struct timespec *time, struct timespec *left) {
+int nanosleep(const struct timespec *time, [[maybe_unused]] struct timespec *left) {
     REAL(nanosleep);
     struct timespec wait = to_timespec(real_wait(to_nanos(time)));
     while (real(&wait, &wait) && errno == EINTR) {}

@@ -28,7 +28,7 @@ pub(super) fn compile(folder: &Path) -> Result<PathBuf, String> {
     let mut compiler = Command::new("cc");
     compiler.arg(format!("-DRULE={RULE:?}")).arg(format!("-DPROOF={PROOF:?}"));
     compiler.arg(format!("-DREAD_RULE={READ_RULE:?}")).arg(format!("-DEVERY_SYNC={EVERY_SYNC:?}"));
-    run_tool(compiler.args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source))?;
+    run_tool(compiler.args(["-std=c23", "-shared", "-fPIC", "-o"]).arg(&library).arg(source))?;
     Ok(library)
 }
 

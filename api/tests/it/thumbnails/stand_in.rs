@@ -19,7 +19,7 @@ fn build(folder: &Path) -> Option<PathBuf> {
     }
     let program = folder.join("stand-in");
     let mut compiler = Command::new("cc");
-    compiler.args(["-pthread", "tests/it/thumbnails/stand_in.c", "-o"]).arg(&program);
+    compiler.args(["-std=c23", "-pthread", "tests/it/thumbnails/stand_in.c", "-o"]).arg(&program);
     assert!(compiler.status().expect("cc is installed").success(), "the stand-in compiles");
     Some(program)
 }
