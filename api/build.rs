@@ -98,7 +98,7 @@ fn explain(cause: &io::Error) {
     );
     println!("cargo::error=Skep's web page was not built: {cause}.");
     println!(
-        "cargo::error=It needs npm, access to npm's registry, and Node 20.19+, 22.12+ or 24+. \
+        "cargo::error=It needs npm, access to npm's registry, and Node 26 or newer. \
          This machine has {node}."
     );
     println!(

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 
 /// Returns deterministic pseudo-random bytes.
 pub fn random_bytes(seed: u64, length: usize) -> Bytes {

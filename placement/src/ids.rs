@@ -203,9 +203,7 @@ impl InstanceId {
 
 impl From<[u8; InstanceId::LENGTH_BYTES]> for InstanceId {
     fn from(bytes: [u8; Self::LENGTH_BYTES]) -> Self {
-        let mut numbers = bytes
-            .chunks_exact(8)
-            .map(|part| part.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)));
+        let mut numbers = bytes.as_chunks::<8>().0.iter().copied().map(u64::from_be_bytes);
         let mut next = || numbers.next().expect("24 bytes are three numbers");
         Self { node: NodeId(next()), boot: BootNumber(next()), counter: next() }
     }
@@ -292,7 +290,7 @@ fn hex_array<const LENGTH: usize>(text: &str) -> Result<[u8; LENGTH], InvalidId>
         return Err(InvalidId);
     }
     let mut bytes = [0; LENGTH];
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
+    for (byte, pair) in bytes.iter_mut().zip(digits.as_chunks::<2>().0) {
         let pair = std::str::from_utf8(pair).map_err(|_not_text| InvalidId)?;
         *byte = u8::from_str_radix(pair, 16).map_err(|_not_hex| InvalidId)?;
     }

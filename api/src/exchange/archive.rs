@@ -116,7 +116,7 @@ impl Archive {
                     }
                     return Err(Failure::not_found(&path.to_string()));
                 };
-                let root = Some(place.root_record().name.as_str()).filter(|_| place.is_share());
+                let root = place.is_share().then(|| place.root_record().name.as_str());
                 let name = place.path().below().last().map(String::as_str).or(root);
                 let name = name.unwrap_or(&place.workspace().slug).to_owned();
                 if !names.insert(name.clone()) {

@@ -1,13 +1,13 @@
 //! Writes sizes and times in the request's language. A link's script then writes their `data` and
 //! `time` elements again, for the visitor's region and time zone.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::OffsetDateTime;
 
 use crate::pages::language::{self, text};
 
 /// Renders a size, cut off after one decimal place.
-pub(super) fn bytes(count: u64) -> Markup {
+pub(super) fn bytes(count: u64) -> Html {
     let mut units = text("B KB MB GB TB PB EB").split(' ');
     let byte = units.next().unwrap_or_default();
     if count < 1_000 {
@@ -29,7 +29,7 @@ pub(super) fn bytes(count: u64) -> Markup {
 }
 
 /// Renders a time in UTC, and says so. A day alone would be wrong in the visitor's unknown zone.
-pub(super) fn date(micros: u64) -> Markup {
+pub(super) fn date(micros: u64) -> Html {
     let Ok(time) = OffsetDateTime::from_unix_timestamp_nanos(i128::from(micros) * 1_000) else {
         return html! {};
     };

@@ -11,7 +11,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use http::HeaderMap;
 use http::header::ACCEPT_LANGUAGE;
-use maud::{Markup, html};
+use maud::{Html, html};
 use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::organisation;
@@ -49,7 +49,7 @@ pub(crate) fn text_with(english: &str, value: impl Display) -> String {
 }
 
 /// Translates a text, and puts markup in place of its `{0}`.
-pub(crate) fn text_around(english: &str, value: &Markup) -> Markup {
+pub(crate) fn text_around(english: &str, value: &Html) -> Html {
     let (before, after) = text(english).split_once("{0}").unwrap_or_default();
     html! { (before) (value) (after) }
 }

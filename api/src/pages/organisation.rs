@@ -6,7 +6,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ring::digest::{SHA256, digest};
 use skep_metadata::wire::meta::v1::Organisation;
 
@@ -30,7 +30,7 @@ pub(crate) fn current() -> Organisation {
 }
 
 /// Renders the links. They open beside the page, which may hold a form or an upload.
-pub(crate) fn links(organisation: &Organisation) -> Markup {
+pub(crate) fn links(organisation: &Organisation) -> Html {
     html! { @if !organisation.links.is_empty() {
         ul.legal { @for link in &organisation.links {
             li { a href=(link.url) target="_blank" rel="noreferrer" { bdi { (link.label) } } }

@@ -10,7 +10,7 @@ use http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY, SET_COOKIE,
 };
 use http::{HeaderMap, HeaderValue, StatusCode};
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use skep_ports::error_code::{ErrorCode, Failure};
@@ -126,7 +126,7 @@ impl IntoResponse for WebFailure {
 
 type WebResult = Result<Response, WebFailure>;
 
-fn page(status: StatusCode, markup: Markup) -> Response {
+fn page(status: StatusCode, markup: Html) -> Response {
     let policy = "default-src 'none'; style-src 'self'; form-action 'self'; base-uri 'none'; \
         frame-ancestors 'none'";
     let headers = [

@@ -126,7 +126,7 @@ fn counts_of(dump: &str) -> Option<WorkCounts> {
 #[cfg(test)]
 mod tests {
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     use super::{WorkCounts, counts_of};
 

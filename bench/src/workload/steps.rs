@@ -1,7 +1,7 @@
 //! Generates each client's sequence of requests.
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::as_f64;
 use super::data::{KnownFile, PreparedData, create_files, create_folders, folder_of, fresh_seed};

@@ -10,7 +10,7 @@ mod status;
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use serde_json::Value;

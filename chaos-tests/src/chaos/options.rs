@@ -63,8 +63,7 @@ pub struct ChaosOptions {
     pub series: u64,
     /// The number of answered operations below which a run is invalid
     #[arg(long, value_name = "N", default_value_t = 3_400)]
-    #[arg(default_value_if("lived_in", "true", PACED_OPERATIONS))]
-    #[arg(default_value_if("racks", "true", PACED_OPERATIONS))]
+    #[arg(default_value_ifs(["lived_in", "racks"].map(|flag| (flag, "true", PACED_OPERATIONS))))]
     pub operations: usize,
     /// Continue with a new cluster after a run that did not pass
     #[arg(long)]

@@ -1,7 +1,7 @@
 //! Contents drawn from a small set, so that identical and nearly identical bytes recur.
 
 use bytes::{Bytes, BytesMut};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use crate::content::random_bytes;

@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::hostile::HostileClient;
 use skep_chaos_tests::skipped::is_long_run;

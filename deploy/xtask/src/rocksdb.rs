@@ -111,8 +111,9 @@ fn folder(flags: &[&str]) -> Result<PathBuf, Fault> {
     let lock = fs::read_to_string(&lock).map_err(|cause| Fault::at("read", &lock, cause))?;
     let version = locked_version(&lock, "librocksdb-sys")
         .ok_or_else(|| Fault::new("Cargo.lock names no librocksdb-sys"))?;
-    let digest = format!("{:x}", Sha256::digest(flags.join(" ")));
-    Ok(target::cache_dir()?.join(format!("rocksdb-{version}-{digest:.8}")))
+    let [a, b, c, d, ..] = Sha256::digest(flags.join(" ")).0;
+    let digest = u32::from_be_bytes([a, b, c, d]);
+    Ok(target::cache_dir()?.join(format!("rocksdb-{version}-{digest:08x}")))
 }
 
 fn locked_version<'a>(lock: &'a str, name: &str) -> Option<&'a str> {

@@ -13,7 +13,7 @@ use std::time::SystemTime;
 use std::{env, fs};
 
 /// The version of Node that is fetched if the machine's is too old.
-const NODE_VERSION: &str = "22.20.0";
+const NODE_VERSION: &str = "26.15.1";
 /// A marker file. Its modification time tells when the last complete build ran.
 const BUILD_MARKER: &str = "node_modules/.built";
 
@@ -148,11 +148,10 @@ fn is_usable(node: &Path) -> bool {
     output.is_ok_and(|output| is_supported(&String::from_utf8_lossy(&output.stdout)))
 }
 
-/// Returns true if Vite supports this version of Node, such as `v20.19.2`.
+/// Returns true if the page's build supports this version of Node, such as `v26.1.0`.
 fn is_supported(version: &str) -> bool {
-    let mut numbers = version.trim_start_matches('v').split('.').map(str::parse::<u32>);
-    let (Some(Ok(major)), Some(Ok(minor))) = (numbers.next(), numbers.next()) else { return false };
-    matches!((major, minor), (20, 19..) | (22, 12..) | (24.., _))
+    let major = version.trim_start_matches('v').split('.').next();
+    major.and_then(|major| major.parse::<u32>().ok()).is_some_and(|major| major >= 26)
 }
 
 #[cfg(test)]
@@ -161,10 +160,10 @@ mod tests {
 
     #[test]
     fn old_versions_of_node_are_replaced() {
-        for version in ["v20.19.2\n", "v24.0.0", NODE_VERSION] {
+        for version in ["v26.0.0\n", "v28.1.0", NODE_VERSION] {
             assert!(is_supported(version), "{version}");
         }
-        for version in ["v18.20.4", "v20.18.1", "v21.7.0", "v22.11.0", ""] {
+        for version in ["v18.20.4", "v22.20.0", "v25.9.0", ""] {
             assert!(!is_supported(version), "{version}");
         }
     }

@@ -281,7 +281,7 @@ pub fn admit(account: RecordId) -> Result<(), TooManyRequests> {
         }
         let share = meter.shares.of(account);
         let add = |others| (others < limits::ACCOUNT_REQUESTS_MAX).then_some(others + 1);
-        share.requests.fetch_update(Relaxed, Relaxed, add).map_err(|_full| {
+        share.requests.try_update(Relaxed, Relaxed, add).map_err(|_full| {
             Limit::AccountRequests.count_refusal();
             TooManyRequests
         })?;

@@ -7,6 +7,10 @@ use serde_json::Value;
 use crate::connectors::settings::GOOGLE;
 
 const OTHER_CLIENT: &str = "it is meant for another application";
+/// The length of 2,048 bits in Base64. The library would also accept a weaker modulus.
+const MODULUS_CHARACTERS_MIN: usize = 342;
+/// The length of an Ed25519 key in Base64. The library panics on a shorter one.
+const ED25519_CHARACTERS: usize = 43;
 
 pub(super) struct ExpectedClaims<'a> {
     pub(super) issuer: &'a str,
@@ -35,7 +39,12 @@ pub(super) fn verify(
     for key in named.filter(|key| key["use"] != "enc").filter_map(public_key) {
         return match decode::<Value>(token, &key, &rules).map_err(|error| error.into_kind()) {
             Ok(token) => check_request(token.claims, expected),
-            Err(ErrorKind::InvalidSignature | ErrorKind::InvalidAlgorithm) => continue,
+            Err(
+                ErrorKind::InvalidSignature
+                | ErrorKind::InvalidKeyFormat
+                | ErrorKind::InvalidEcdsaKey
+                | ErrorKind::InvalidEddsaKey,
+            ) => continue,
             Err(ErrorKind::InvalidIssuer) => Err("it comes from another issuer"),
             Err(ErrorKind::InvalidAudience) => Err(OTHER_CLIENT),
             Err(ErrorKind::ExpiredSignature | ErrorKind::ImmatureSignature) => {
@@ -58,9 +67,43 @@ fn check_request(claims: Value, expected: &ExpectedClaims<'_>) -> Result<Value, 
 fn public_key(key: &Value) -> Option<DecodingKey> {
     let part = |name: &str| key[name].as_str().map(|text| text.trim_end_matches('='));
     match part("kty")? {
-        "RSA" => DecodingKey::from_rsa_components(part("n")?, part("e")?).ok(),
+        "RSA" => {
+            // Leading zeros add no strength.
+            let is_strong = |n: &&str| n.trim_start_matches('A').len() >= MODULUS_CHARACTERS_MIN;
+            let modulus = part("n").filter(is_strong)?;
+            DecodingKey::from_rsa_components(modulus, part("e")?).ok()
+        }
         "EC" => DecodingKey::from_ec_components(part("x")?, part("y")?).ok(),
-        "OKP" => DecodingKey::from_ed_components(part("x")?).ok(),
+        "OKP" => {
+            DecodingKey::from_ed_components(part("x").filter(|x| x.len() == ED25519_CHARACTERS)?)
+                .ok()
+        }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::{ExpectedClaims, public_key, verify};
+
+    #[test]
+    fn weak_and_short_keys_are_skipped() {
+        let rsa = |n: String| public_key(&json!({"kty": "RSA", "n": n, "e": "AQAB"}));
+        assert!(rsa("_".repeat(341) + "w").is_some());
+        assert!(rsa("_".repeat(170) + "8").is_none());
+        assert!(rsa("A".repeat(172) + &"_".repeat(170) + "8").is_none());
+        assert!(public_key(&json!({"kty": "OKP", "x": "AAAA"})).is_none());
+    }
+
+    #[test]
+    fn a_key_of_another_kind_or_curve_does_not_end_the_search() {
+        let (short, long) = ("A".repeat(43), "A".repeat(64));
+        let keys = [json!({"kty": "OKP", "x": short}), json!({"kty": "EC", "x": long, "y": long})];
+        let expected = ExpectedClaims { issuer: "i", client: "c", nonce: "n" };
+        // The header is {"alg":"ES256"}.
+        let refusal = verify("eyJhbGciOiJFUzI1NiJ9.e30.AAAA", &keys, &expected);
+        assert_eq!(refusal, Err("none of the provider's keys has signed it"));
     }
 }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use axum::response::{IntoResponse, Response};
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, RETRY_AFTER};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
@@ -101,7 +101,7 @@ pub(super) fn folder(
     shared(visit, below, &download_button(visit, below, text("Download all"), listing.size), &main)
 }
 
-fn layouts(listing: &Listing) -> Markup {
+fn layouts(listing: &Listing) -> Html {
     let choices = [(FolderLayout::List, text("List")), (FolderLayout::Grid, text("Grid"))];
     html! {
         nav.layouts aria-label=(text("Layout")) {
@@ -115,7 +115,7 @@ fn layouts(listing: &Listing) -> Markup {
     }
 }
 
-fn list(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
+fn list(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Html {
     let is_picture =
         |it: &Entry| kind(it) == "image" && shows_thumbnail(&visit.link, &it.name, it.size);
     let pictures: Vec<_> = rows.iter().filter(|row| is_picture(row.1)).take(TILES).collect();
@@ -139,7 +139,7 @@ fn list(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
     }
 }
 
-fn grid(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
+fn grid(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Html {
     html! {
         ul.tiles { @for (path, member) in rows {
             li { a.item href=(href(visit, "browse", path)) {
@@ -155,7 +155,7 @@ fn grid(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
     }
 }
 
-fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Markup {
+fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Html {
     let download = html! {
         (icon("download")) span.unseen { (text_with("Download {0}", &member.name)) }
     };
@@ -208,7 +208,7 @@ pub(super) fn file(visit: &Visit, below: &UserPath, file: &ShownFile) -> Result<
 }
 
 /// Renders what a browser can show of a file without the readers.
-fn basic_preview(visit: &Visit, below: &UserPath, entry: &Entry) -> Markup {
+fn basic_preview(visit: &Visit, below: &UserPath, entry: &Entry) -> Html {
     let view = href(visit, "view", below);
     let media_type = viewable_type(&entry.name);
     let is = |family: &str| media_type.is_some_and(|kind| kind.starts_with(family));
@@ -240,7 +240,7 @@ fn basic_preview(visit: &Visit, below: &UserPath, entry: &Entry) -> Markup {
     }
 }
 
-fn steps(visit: &Visit, Neighbours { previous, next, .. }: &Neighbours) -> Markup {
+fn steps(visit: &Visit, Neighbours { previous, next, .. }: &Neighbours) -> Html {
     let step = |path: &Option<UserPath>, relation: &str, label: &str| {
         html! { @if let Some(path) = path {
             a.btn-icon rel=(relation) href=(href(visit, "browse", path)) aria-label=(label) {
@@ -262,12 +262,12 @@ pub(super) fn drop_box(visit: &Visit, query: BrowseQuery) -> Result<Response, Fa
     shared(visit, &top, &html! {}, &html! { (receipt(query)) (upload_form(visit, &top)) })
 }
 
-fn receipt(query: BrowseQuery) -> Markup {
+fn receipt(query: BrowseQuery) -> Html {
     let receipt = text_with("{0} uploaded.", files(query.sent));
     html! { @if query.sent > 0 { p.good role="status" { (receipt) } } }
 }
 
-fn upload_form(visit: &Visit, below: &UserPath) -> Markup {
+fn upload_form(visit: &Visit, below: &UserPath) -> Html {
     let action = href(visit, "upload", below);
     html! {
         form.upload method="post" action=(action) enctype="multipart/form-data" {
@@ -294,7 +294,7 @@ fn upload_form(visit: &Visit, below: &UserPath) -> Markup {
     }
 }
 
-fn download_button(visit: &Visit, below: &UserPath, text: &str, size: u64) -> Markup {
+fn download_button(visit: &Visit, below: &UserPath, text: &str, size: u64) -> Html {
     let label = html! {
         (icon("download")) (text) @if size > 0 { " " span.small { (bytes(size)) } }
     };
@@ -307,7 +307,7 @@ fn download_button(visit: &Visit, below: &UserPath, text: &str, size: u64) -> Ma
 
 /// Renders a control that counts as a download. If downloads are limited, the control is a form
 /// instead of a link, because mail scanners do not submit forms.
-fn counted(visit: &Visit, address: &str, class: &str, label: &Markup) -> Markup {
+fn counted(visit: &Visit, address: &str, class: &str, label: &Html) -> Html {
     html! {
         @if visit.link.is_limited() {
             form method="post" action=(address) { button class=(class) { (label) } }
@@ -321,8 +321,8 @@ fn counted(visit: &Visit, address: &str, class: &str, label: &Markup) -> Markup 
 fn shared(
     visit: &Visit,
     below: &UserPath,
-    button: &Markup,
-    main: &Markup,
+    button: &Html,
+    main: &Html,
 ) -> Result<Response, Failure> {
     let (share, label) = (&visit.link.share, &visit.link.label);
     let owner = visit.caller.view().user(record_id(&share.owner))?.unwrap_or_default().display_name;
@@ -395,7 +395,7 @@ pub(super) fn failure(failure: Failure, hash: &str, host: &str) -> Response {
     response
 }
 
-fn page(title: &str, host: &str, body: &Markup) -> Response {
+fn page(title: &str, host: &str, body: &Html) -> Response {
     let organisation = organisation::current();
     let accent = organisation::style(&organisation);
     let policy = format!("{} {}", *POLICY, organisation::hash_source(&accent));
@@ -406,8 +406,8 @@ fn page(title: &str, host: &str, body: &Markup) -> Response {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { (title) }
-                style { (PreEscaped(STYLE)) }
-                style { (PreEscaped(&accent)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
+                style { (Html::from_already_escaped(accent)) }
             }
             body {
                 @if !organisation.name.is_empty() || !organisation.logo.is_empty() {
@@ -421,7 +421,7 @@ fn page(title: &str, host: &str, body: &Markup) -> Response {
                     (icon("skep")) (text_with("{0} runs on Skep", host))
                     (organisation::links(&organisation))
                 }
-                (PreEscaped(ICONS))
+                (Html::from_already_escaped_const(ICONS))
             }
         }
     };
@@ -445,7 +445,7 @@ pub(super) fn href(visit: &Visit, action: &str, below: &UserPath) -> String {
     href
 }
 
-pub(super) fn icon(name: &str) -> Markup {
+pub(super) fn icon(name: &str) -> Html {
     html! { svg class={ "icon " (name) } aria-hidden="true" { use href={ "#" (name) } {} } }
 }
 

@@ -4,7 +4,7 @@
 //!
 //! The script is part of the page, so that the two always come from the same release.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use serde_json::json;
 use skep_metadata::state::rights::bits;
 
@@ -19,7 +19,7 @@ use crate::service::paths::user_path::UserPath;
 pub(super) const SCRIPT: &str = include_str!("script.js");
 
 /// Renders the list of keyboard shortcuts, and the script.
-pub(super) fn shortcuts(link: &OpenLink) -> Markup {
+pub(super) fn shortcuts(link: &OpenLink) -> Html {
     let keys = [
         ("↑ ↓ ← →", text("Move between items"), bits::READ),
         ("Backspace", text("Go to the parent folder"), bits::READ),
@@ -34,12 +34,12 @@ pub(super) fn shortcuts(link: &OpenLink) -> Markup {
                 dt { kbd { (key) } } dd { (effect) }
             } } }
         }
-        script type="module" { (PreEscaped(SCRIPT)) }
+        script type="module" { (Html::from_already_escaped_const(SCRIPT)) }
     }
 }
 
 /// Renders the empty frame of the web page's readers, with what they must know about the file.
-pub(super) fn reader(link: &OpenLink, below: &UserPath, file: &ShownFile) -> Markup {
+pub(super) fn reader(link: &OpenLink, below: &UserPath, file: &ShownFile) -> Html {
     let shared = json!({
         "address": link.address,
         "path": below.names().join("/"),
@@ -59,7 +59,7 @@ pub(super) fn reader(link: &OpenLink, below: &UserPath, file: &ShownFile) -> Mar
 }
 
 /// Renders the empty upload tray, and the pattern of its lines.
-pub(super) fn tray() -> Markup {
+pub(super) fn tray() -> Html {
     html! {
         section.tray hidden aria-label=(text("Uploads"))
             data-progress=(text("Uploaded: {0}"))

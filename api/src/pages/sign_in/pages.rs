@@ -6,7 +6,7 @@ use base64::engine::general_purpose::STANDARD;
 use http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY, REFRESH, RETRY_AFTER,
 };
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use skep_ports::error_code::{ErrorCode, Failure};
 use skep_ports::secret::Secret;
@@ -197,7 +197,7 @@ impl Door {
         ([(REFRESH, format!("0; url={url}"))], page).into_response()
     }
 
-    fn providers(&self) -> Markup {
+    fn providers(&self) -> Html {
         let mut providers = organisation::connectors();
         providers.retain(Connector::has_button);
         let next = utf8_percent_encode(&self.next, NON_ALPHANUMERIC).to_string();
@@ -218,14 +218,14 @@ impl Door {
         }
     }
 
-    fn destination(&self) -> Markup {
+    fn destination(&self) -> Html {
         html! {
             input type="hidden" name="next" value=(self.next);
             input type="hidden" name="login_challenge" value=(self.challenge);
         }
     }
 
-    fn page(&self, title: &str, card: &Markup, failure: Option<Failure>) -> Response {
+    fn page(&self, title: &str, card: &Html, failure: Option<Failure>) -> Response {
         let organisation = organisation::current();
         let name = if organisation.name.is_empty() { "Skep" } else { &organisation.name };
         let accent = organisation::style(&organisation);
@@ -240,11 +240,13 @@ impl Door {
                     title { (title) " · " (name) }
                     link rel="icon" href="data:,";
                     link rel="stylesheet" href="/login/style.css";
-                    style { (PreEscaped(&accent)) }
+                    style { (Html::from_already_escaped(accent)) }
                 }
                 body { main {
                     header {
-                        @if organisation.logo.is_empty() { (PreEscaped(include_str!("logo.svg"))) }
+                        @if organisation.logo.is_empty() {
+                            (Html::from_already_escaped_const(include_str!("logo.svg")))
+                        }
                         @else { img.logo src=(organisation.logo) alt=""; }
                         h1 { (name) }
                         p { (self.host) }
@@ -279,7 +281,7 @@ impl Door {
     }
 }
 
-fn alert(failure: &Failure) -> Markup {
+fn alert(failure: &Failure) -> Html {
     let mut sentence = language::message(failure).trim_end_matches('.').to_owned();
     if let Some(first) = sentence.get_mut(..1) {
         first.make_ascii_uppercase();
@@ -308,11 +310,11 @@ fn alert(failure: &Failure) -> Markup {
     }
 }
 
-fn username(login: &str) -> Markup {
+fn username(login: &str) -> Html {
     login_field(text("Username"), login)
 }
 
-fn login_field(label: &str, login: &str) -> Markup {
+fn login_field(label: &str, login: &str) -> Html {
     html! {
         .field {
             label for="login" { (label) }
@@ -322,7 +324,7 @@ fn login_field(label: &str, login: &str) -> Markup {
     }
 }
 
-fn new_password(login: &str) -> Markup {
+fn new_password(login: &str) -> Html {
     html! {
         .field {
             label for="login" { (text("Username")) }
@@ -338,7 +340,7 @@ fn new_password(login: &str) -> Markup {
     }
 }
 
-fn enrolment(form: &StepForm<'_>) -> Markup {
+fn enrolment(form: &StepForm<'_>) -> Html {
     let seed = Seed::derive(form.ticket);
     html! {
         p {
@@ -354,7 +356,7 @@ fn enrolment(form: &StepForm<'_>) -> Markup {
     }
 }
 
-fn code_field() -> Markup {
+fn code_field() -> Html {
     html! {
         .field {
             label for="code" { (text("Code")) }
@@ -364,6 +366,6 @@ fn code_field() -> Markup {
     }
 }
 
-fn back() -> Markup {
+fn back() -> Html {
     html! { p { a href="/login" { (text("Go to sign-in")) } } }
 }

@@ -1,6 +1,6 @@
 //! The HTML templates. They contain no business logic, and `maud` escapes all user input.
 
-use maud::{DOCTYPE, Markup, Render, html};
+use maud::{DOCTYPE, Html, ToHtml, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use skep_metadata::wire::meta::v1::Entry;
 use skep_ports::ClusterStatus;
@@ -31,7 +31,7 @@ pub(super) struct Folder<'a> {
     pub(super) writable: bool,
 }
 
-fn document(title: &str, content: &Markup) -> Markup {
+fn document(title: &str, content: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -46,7 +46,7 @@ fn document(title: &str, content: &Markup) -> Markup {
     }
 }
 
-fn framed(frame: &Frame<'_>, title: &str, content: &Markup) -> Markup {
+fn framed(frame: &Frame<'_>, title: &str, content: &Html) -> Html {
     document(
         title,
         &html! {
@@ -66,7 +66,7 @@ fn framed(frame: &Frame<'_>, title: &str, content: &Markup) -> Markup {
 }
 
 /// Renders an error page.
-pub(super) fn failure(failure: &Failure) -> Markup {
+pub(super) fn failure(failure: &Failure) -> Html {
     // Cells calls every entry a node, which people would take for a machine.
     let is_missing = failure.code == ErrorCode::NotFound;
     let title = if is_missing { "Not found" } else { failure.code.title() };
@@ -86,7 +86,7 @@ pub(super) fn failure(failure: &Failure) -> Markup {
 }
 
 /// Renders the list of workspaces.
-pub(super) fn workspaces(frame: &Frame<'_>, seen: &[SeenWorkspace]) -> Markup {
+pub(super) fn workspaces(frame: &Frame<'_>, seen: &[SeenWorkspace]) -> Html {
     framed(
         frame,
         "Workspaces",
@@ -110,7 +110,7 @@ pub(super) fn workspaces(frame: &Frame<'_>, seen: &[SeenWorkspace]) -> Markup {
 }
 
 /// Renders a folder listing.
-pub(super) fn folder(frame: &Frame<'_>, shown: &Folder<'_>) -> Markup {
+pub(super) fn folder(frame: &Frame<'_>, shown: &Folder<'_>) -> Html {
     let title = shown.path.below().last().map_or(shown.label, String::as_str);
     framed(
         frame,
@@ -127,7 +127,7 @@ pub(super) fn folder(frame: &Frame<'_>, shown: &Folder<'_>) -> Markup {
     )
 }
 
-fn breadcrumbs(shown: &Folder<'_>) -> Markup {
+fn breadcrumbs(shown: &Folder<'_>) -> Html {
     let names = shown.path.below();
     let slug = shown.path.slug().unwrap_or_default();
     html! {
@@ -146,7 +146,7 @@ fn breadcrumbs(shown: &Folder<'_>) -> Markup {
     }
 }
 
-fn tools(frame: &Frame<'_>, path: &UserPath) -> Markup {
+fn tools(frame: &Frame<'_>, path: &UserPath) -> Html {
     html! {
         div.tools {
             form method="post" action=(href("upload", path.names())) enctype="multipart/form-data" {
@@ -164,7 +164,7 @@ fn tools(frame: &Frame<'_>, path: &UserPath) -> Markup {
     }
 }
 
-fn member(frame: &Frame<'_>, shown: &Folder<'_>, entry: &Entry) -> Markup {
+fn member(frame: &Frame<'_>, shown: &Folder<'_>, entry: &Entry) -> Html {
     let mut names = shown.path.names().to_vec();
     names.push(entry.name.clone());
     let folder = is_folder(entry);
@@ -184,7 +184,7 @@ fn member(frame: &Frame<'_>, shown: &Folder<'_>, entry: &Entry) -> Markup {
     }
 }
 
-fn paging(shown: &Folder<'_>) -> Markup {
+fn paging(shown: &Folder<'_>) -> Html {
     let here = browse_href(shown.path);
     let next = u64::from(shown.from) + u64::from(PAGE);
     html! {
@@ -203,7 +203,7 @@ fn paging(shown: &Folder<'_>) -> Markup {
 }
 
 /// Renders the cluster status.
-pub(super) fn nodes(frame: &Frame<'_>, status: &ClusterStatus) -> Markup {
+pub(super) fn nodes(frame: &Frame<'_>, status: &ClusterStatus) -> Html {
     framed(
         frame,
         "Nodes",
@@ -227,7 +227,7 @@ pub(super) fn nodes(frame: &Frame<'_>, status: &ClusterStatus) -> Markup {
     )
 }
 
-fn node_table(status: &ClusterStatus) -> Markup {
+fn node_table(status: &ClusterStatus) -> Html {
     let rows = status.nodes.iter().map(|node| {
         let state =
             if node.alive { node.state.clone() } else { format!("{}, not responding", node.state) };
@@ -242,7 +242,7 @@ fn node_table(status: &ClusterStatus) -> Markup {
     table(&["Node", "Zone", "State", "API", "Version"], rows)
 }
 
-fn device_table(status: &ClusterStatus) -> Markup {
+fn device_table(status: &ClusterStatus) -> Html {
     let rows = status.devices.iter().map(|device| {
         vec![
             html! { (device.id) " " (device.label) },
@@ -256,7 +256,7 @@ fn device_table(status: &ClusterStatus) -> Markup {
     table(&["Device", "Node", "State", "Free", "Total", "Live"], rows)
 }
 
-fn group_table(status: &ClusterStatus) -> Markup {
+fn group_table(status: &ClusterStatus) -> Html {
     let rows = status.groups.iter().map(|group| {
         let leader = group.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
         let voters = group.voters.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
@@ -265,7 +265,7 @@ fn group_table(status: &ClusterStatus) -> Markup {
     table(&["Group", "Leader", "Voters", "Lag"], rows)
 }
 
-fn datasource_table(status: &ClusterStatus) -> Markup {
+fn datasource_table(status: &ClusterStatus) -> Html {
     let rows = status.datasources.iter().map(|source| {
         if source.available {
             vec![
@@ -281,7 +281,7 @@ fn datasource_table(status: &ClusterStatus) -> Markup {
     table(&["Datasource", "Entries", "Logical", "Stored"], rows)
 }
 
-fn table<Cell: Render>(heads: &[&str], rows: impl Iterator<Item = Vec<Cell>>) -> Markup {
+fn table<Cell: ToHtml>(heads: &[&str], rows: impl Iterator<Item = Vec<Cell>>) -> Html {
     html! {
         div.wide {
             table {

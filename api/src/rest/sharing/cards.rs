@@ -69,7 +69,7 @@ pub(super) async fn link(caller: &Caller, share: &Share) -> Result<LinkMessage, 
     let downloads = caller.service().downloads_of(record, &caller.context().continued()).await?;
     let target_users =
         if card.can_manage { Some(target_users(caller, share).await?) } else { None };
-    let hash = Some(link.hash).filter(|_| card.can_manage);
+    let hash = card.can_manage.then_some(link.hash);
     let url = hash.as_ref().map(|hash| link_url(caller, hash));
     let now = caller.facts().now_micros;
     Ok(LinkMessage {

@@ -40,6 +40,7 @@ pub(in crate::s3) fn list(call: &Call) -> S3Result {
     });
     let last = workspaces.get(most - 1).filter(|_| workspaces.len() > most);
     let buckets = workspaces.iter().take(most).map(|workspace| Bucket {
+        bucket_arn: None,
         bucket_region: Some(region_of(workspace)),
         creation_date: Some(xml::date(workspace.created_at)),
         name: Some(workspace.slug.clone()),

@@ -88,6 +88,7 @@ impl RequestXml for SentParts {
                 checksum_crc64nvme: checksum("ChecksumCRC64NVME")?,
                 checksum_sha1: checksum("ChecksumSHA1")?,
                 checksum_sha256: checksum("ChecksumSHA256")?,
+                ..CompletedPart::default()
             })
         };
         children(root, Self::ITEM).map(part).collect::<S3Result<_>>().map(Self)

@@ -28,7 +28,7 @@ pub(crate) async fn closed_paths(
     for datasource in caller.view().serving_datasources()? {
         let datasource = DatasourceId(datasource.id);
         let mut folders: BTreeMap<Bytes, Option<String>> = BTreeMap::new();
-        let mut after = Some(ClosedName::default()).filter(|_| !entries.is_empty());
+        let mut after = (!entries.is_empty()).then(ClosedName::default);
         while let Some(start) = after.take().filter(|_| found.len() < limits::ACL_ROWS) {
             let asked = query::What::ClosedNames(start);
             let page = caller.service().query_as_cluster(datasource, asked).await?;

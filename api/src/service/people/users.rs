@@ -106,7 +106,7 @@ async fn tell_old_address(caller: &Caller, saved: &Viewer, was: UserRecord) -> R
     );
     let subject = language.text("Your email address was changed").to_owned();
     let mail = Mail { to: was.email, subject, text, path: "/login".to_owned() };
-    let sender = Some(caller.user()).filter(|_| !saved.is_admin());
+    let sender = (!saved.is_admin()).then(|| caller.user());
     caller.service().queue_mails(sender, vec![mail], &caller.context().continued().once()).await?;
     Ok(())
 }

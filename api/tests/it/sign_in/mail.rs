@@ -90,7 +90,7 @@ async fn a_reset_by_address_mails_each_confirmed_account_in_the_organisations_na
     let mut logins = Vec::new();
     for mail in &mails {
         let text = text_of(&mail["text"]);
-        logins.push(between(&text, "your account \"", '"').to_owned());
+        logins.push(between(&text, "your account \"", '"'));
         assert!(text.trim_end().ends_with(name), "{text}");
         assert!(text_of(&mail["Subject"]).ends_with(name), "{mail}");
         assert!(text_of(&mail["From"]).contains("Köln"), "{mail}");

@@ -32,7 +32,7 @@ pub(crate) fn for_each<T: Sync>(
 
 fn take<'a, T>(items: &'a [T], next: &AtomicUsize) -> Option<(usize, &'a T)> {
     let place = next
-        .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |place| {
+        .try_update(Ordering::Relaxed, Ordering::Relaxed, |place| {
             (place < items.len()).then_some(place + 1)
         })
         .ok()?;

@@ -156,6 +156,7 @@ impl LocalDevices {
         }
     }
 
+    #[expect(clippy::result_large_err, reason = "the reply is what is sent")]
     async fn execute(
         &self,
         request: Request,
@@ -238,6 +239,7 @@ impl LocalDevices {
     }
 }
 
+#[expect(clippy::result_large_err, reason = "the reply is what is sent")]
 async fn repair(chunks: &Chunks, request: RepairChunk) -> Result<(Reply, Bytes), Reply> {
     let chunk = ChunkId(instance_from_wire(request.chunk)?);
     let detail = match chunks.repair(DatasourceId(request.datasource), chunk).await {

@@ -218,6 +218,5 @@ pub(super) fn encode_table(checksums: &[u32]) -> Vec<u8> {
 
 /// Decodes a checksum table.
 pub(super) fn decode_table(table: &[u8]) -> Vec<u32> {
-    let words = table.chunks_exact(4);
-    words.map(|word| u32::from_le_bytes(word.try_into().expect("chunks of four bytes"))).collect()
+    table.as_chunks::<4>().0.iter().copied().map(u32::from_le_bytes).collect()
 }

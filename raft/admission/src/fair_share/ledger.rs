@@ -357,7 +357,7 @@ impl AccountShare {
         // the account would otherwise be slowed down for a long time.
         let latest = time.end + nanos(limits::ACCOUNT_BURST + limits::ACCOUNT_DEBT_MAX);
         let add = |paid_at: u64| Some(paid_at.max(time.start).saturating_add(cost).min(latest));
-        let _always_updated = self.paid_at.fetch_update(Relaxed, Relaxed, add);
+        let _always_updated = self.paid_at.try_update(Relaxed, Relaxed, add);
     }
 
     /// Returns the part of a network's cost that also counts for the crowd. It is at most the
@@ -365,7 +365,7 @@ impl AccountShare {
     fn pass_on(&self, cost: u64, now: u64) -> u64 {
         let latest = now + nanos(limits::ACCOUNT_BURST);
         let add = |until: u64| until.max(now).saturating_add(cost).min(latest);
-        let before = self.passed_until.fetch_update(Relaxed, Relaxed, |until| Some(add(until)));
+        let before = self.passed_until.try_update(Relaxed, Relaxed, |until| Some(add(until)));
         before.map_or(0, |until| add(until).saturating_sub(until.max(now)))
     }
 

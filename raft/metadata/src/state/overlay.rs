@@ -424,7 +424,7 @@ mod tests {
                         })
                         .collect::<Vec<_>>()
                 };
-                prop_assert_eq!(found(&overlay), expected.clone());
+                prop_assert_eq!(&found(&overlay), &expected);
                 let rows = overlay
                     .scan(Family::Tree, Bound::Unbounded, Bound::Unbounded, Direction::Forward)
                     .map(Result::unwrap);

@@ -259,7 +259,7 @@ impl RaftSnapshotBuilder<TypeConfig> for StateMachine {
 /// Subtracts from a counter, saturating because installing a snapshot may have reset it.
 fn subtract(count: &AtomicU64, by: u64) {
     let _previous = count
-        .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| Some(count.saturating_sub(by)));
+        .try_update(Ordering::Relaxed, Ordering::Relaxed, |count| Some(count.saturating_sub(by)));
 }
 
 fn payload_bytes(entry: &Entry) -> usize {

@@ -81,7 +81,6 @@ impl EarlyRead {
     ///
     /// # Errors
     /// See [`QueryError`].
-    #[must_use]
     pub fn query(
         &self,
         query: Query,

@@ -62,7 +62,7 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         invitation: was.invitation.clone(),
         disabled_with_owner: was.disabled_with_owner && given.disabled_with_owner && given.disabled,
         profile: profile_of(given).into(),
-        heir: Some(given.heir.clone()).filter(|_| given.disabled).unwrap_or_default(),
+        heir: if given.disabled { given.heir.clone() } else { Default::default() },
         connected: account::link_after_edit(&was, given),
         must_change_password: given.must_change_password && was.connected.is_none(),
         ..given.clone()
