@@ -27,7 +27,7 @@ fn compile() {
 }
 
 /// Makes the linker take the compiler's libstdc++ as an archive, so that the binary also runs where
-/// an older one is installed. The linker searches `OUT_DIR` first, and finds only the archive there.
+/// an older one is installed. The linker searches `OUT_DIR` first, which has only the archive.
 #[cfg(feature = "rocksdb")]
 fn include_runtime() {
     use std::path::Path;
