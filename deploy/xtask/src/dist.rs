@@ -119,7 +119,10 @@ fn debian_package(staging: &Path) -> Result<String, Fault> {
     let tree = staging.join(TREE);
     // dpkg-shlibdeps works only in a folder that looks like a source package.
     write(&staging.join("debian/control"), "Source: skep\n\nPackage: skep\nArchitecture: any\n")?;
-    let libraries = tool(staging, "dpkg-shlibdeps", &["-O", "debian/skep/usr/bin/skep"])?;
+    // A compiler that is not Debian's can bring a libgcc that belongs to no package.
+    let system =
+        format!("-l/lib/{}", tool(staging, "dpkg-architecture", &["-qDEB_HOST_MULTIARCH"])?);
+    let libraries = tool(staging, "dpkg-shlibdeps", &[&system, "-O", "debian/skep/usr/bin/skep"])?;
     let architecture = tool(staging, "dpkg", &["--print-architecture"])?;
     let control = include_str!("../../debian/control")
         .replace("@VERSION@", VERSION)
