@@ -18,8 +18,8 @@ pub fn skep_binary() -> PathBuf {
         return PathBuf::from(named);
     }
     let own = std::env::current_exe().expect("a process knows its file");
-    let release = own.parent().and_then(Path::parent).expect("tests are in target/PROFILE/deps");
-    let binary = release.join("skep");
+    let build = own.ancestors().find(|folder| folder.ends_with("build"));
+    let binary = build.unwrap_or(&own).with_file_name("skep");
     assert!(
         binary.exists(),
         "{} is missing: run the tests with `cargo xtask test`, which builds it",

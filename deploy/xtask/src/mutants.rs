@@ -43,6 +43,8 @@ pub(crate) struct MutantsOptions {
 enum TestEnd {
     Passed,
     Failed,
+    /// The test is slow, or needs a program that is missing.
+    Skipped,
     /// The test does not exist, crashed its process or ran out of time.
     Inconclusive,
 }
@@ -149,12 +151,20 @@ impl MutatedTests {
         let mut command = Command::new(binary);
         command.args(["--exact", &bug.test]).env(SWITCH, switched_on);
         command.env("SKEP_BIN", copy::program()?);
+        // Shortening a random test's failure can take longer than a test may.
+        command.env("SKEP_RANDOM_SHRINK", "0");
         command.current_dir(&member).env("CARGO_MANIFEST_DIR", &member);
-        run_test(command, &self.log(bug)).map_err(|cause| Fault::at("run", binary, cause))
+        let run = |command: &mut Command| {
+            run_test(command, &self.log(bug)).map_err(|cause| Fault::at("run", binary, cause))
+        };
+        match run(&mut command)? {
+            TestEnd::Skipped => run(command.env("SKEP_LONG", "1")),
+            end => Ok(end),
+        }
     }
 }
 
-fn run_test(mut command: Command, log: &Path) -> io::Result<TestEnd> {
+fn run_test(command: &mut Command, log: &Path) -> io::Result<TestEnd> {
     let file = File::create(log)?;
     let mut child = command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file).spawn()?;
     let started = Instant::now();
@@ -169,7 +179,7 @@ fn run_test(mut command: Command, log: &Path) -> io::Result<TestEnd> {
 
 fn end_in(log: &str) -> TestEnd {
     if log.contains("test result: ok. 1 passed;") {
-        TestEnd::Passed
+        if log.contains("SKIPPED: ") { TestEnd::Skipped } else { TestEnd::Passed }
     } else if log.contains("test result: FAILED. 0 passed; 1 failed;") {
         TestEnd::Failed
     } else {
@@ -181,7 +191,7 @@ fn verdict(end: TestEnd) -> &'static str {
     match end {
         TestEnd::Failed => "caught",
         TestEnd::Passed => "SURVIVED",
-        TestEnd::Inconclusive => "INCONCLUSIVE",
+        TestEnd::Skipped | TestEnd::Inconclusive => "INCONCLUSIVE",
     }
 }
 
@@ -214,6 +224,7 @@ mod tests {
         assert_eq!(end_in("test result: FAILED. 0 passed; 1 failed;"), TestEnd::Failed);
         assert_eq!(end_in("test result: ok. 0 passed; 0 failed;"), TestEnd::Inconclusive);
         assert_eq!(end_in("running 1 test"), TestEnd::Inconclusive);
+        assert_eq!(end_in("SKIPPED: a: it is slow\ntest result: ok. 1 passed;"), TestEnd::Skipped);
     }
 
     #[test]

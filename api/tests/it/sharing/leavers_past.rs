@@ -175,6 +175,7 @@ async fn a_restore_into_an_older_cell_of_the_heir_needs_consent() {
     office.move_as(&office.bob, INHERITED, "personal-files/team/a").await;
     let refused = restore(&office.node, HOME, "ana", point).await.unwrap_err();
     assert_eq!(refused.code, ErrorCode::IntoShares);
+    assert!(refused.detail.contains("former files"), "{refused:?}");
     restore(&office.node, HOME, "ana", RestorePoint { into_shares: true, ..point }).await.unwrap();
     assert!(office.has_plan(&office.bob, "personal-files/team/a/plans/plan.txt").await);
     office.close().await;

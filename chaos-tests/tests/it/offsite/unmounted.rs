@@ -20,6 +20,7 @@ async fn a_target_that_has_gone_is_made_again_only_on_request() {
     for line in ["backup run to", "backup run link/to/", "backup schedule to"] {
         site.refuses(line, "to --new`");
     }
+    site.refuses("backup run to", "It was one before");
     assert!(!site.path("to").exists());
 
     // So it is after an upgrade, and on another node, also once a second target has been noted.

@@ -34,7 +34,7 @@ async fn three_zones_keep_their_files_and_their_backup_through_the_upgrade() {
     let mut home = Oracle::default();
     run(&old, &cluster, "user create erin --password-file password").await;
     fill(&mut home, &cluster, "before-the-move").await;
-    run(&old, &cluster, "datasource spread-homes personal --user erin --again --yes").await;
+    run(&old, &cluster, "datasource spread-homes personal --user erin --again").await;
     fill(&mut home, &cluster, "after-the-move").await;
     fs::write(cluster.root().join("sheet"), run(&old, &cluster, "key export").await).unwrap();
     run(&old, &cluster, "backup run off-site").await;
