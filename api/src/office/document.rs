@@ -9,7 +9,8 @@ use ipnet::IpNet;
 use skep_metadata::state::limits::EDITOR_LOCK_SECONDS;
 use skep_metadata::state::rights::{bits, scoped_ids};
 use skep_metadata::wire::meta::v1::{
-    Entry, LockKind, LockRecord, Precondition, RemoveLock, SetLock, VersionRecord, tree_command,
+    Entry, LockKind, LockRecord, Precondition, RemoveLock, SetLock, StatQuery, VersionRecord,
+    answer, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 use skep_ports::error_code::{ErrorCode, Failure};
@@ -26,7 +27,7 @@ use crate::service::files::locks::LocksBelow;
 use crate::service::files::tree::entry_of;
 use crate::service::id_bytes;
 use crate::service::paths::by_id::place_of_uuid;
-use crate::service::paths::place::Place;
+use crate::service::paths::place::{Place, RECYCLE_BIN};
 use crate::service::paths::user_path::UserPath;
 
 /// A file as one person reaches it.
@@ -87,7 +88,7 @@ impl Document {
 
     pub(super) async fn find(caller: Caller, id: EntryId) -> Result<Self, Failure> {
         let place = place_of_uuid(&caller, id).await?;
-        if place.is_in_recycle_bin() {
+        if place.is_in_recycle_bin() || is_in_inner_bin(&caller, &place).await? {
             return Err(Failure::not_found(&id.to_string()));
         }
         Ok(Self { caller, place, opened_at: 0, id })
@@ -194,4 +195,20 @@ impl Document {
 /// Returns the caller as the policies see an upload of the web page.
 pub(super) fn uploader(caller: &Caller, path: &UserPath) -> Result<Caller, Failure> {
     caller.admitted_as("PUT", &format!("/a/skep/files/{path}"))
+}
+
+/// Returns true if a folder above a file is a bin, such as that of a cell in its owner's home.
+async fn is_in_inner_bin(caller: &Caller, file: &Place) -> Result<bool, Failure> {
+    let names = file.path().names();
+    for length in (2..names.len()).filter(|length| names[length - 1].starts_with(RECYCLE_BIN)) {
+        // The editor's token may only be used for its file, so the cluster itself asks.
+        let mut path = file.entry();
+        path.names.truncate(path.names.len().saturating_sub(names.len() - length));
+        let stat = query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() });
+        let found = caller.service().query_as_cluster(file.datasource(), stat).await?;
+        if matches!(found.what, Some(answer::What::Entry(folder)) if folder.is_bin()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
