@@ -227,6 +227,8 @@ pub(crate) struct Node {
 
 #[derive(Clone, Copy)]
 pub(crate) struct Settings {
+    /// A leader's lease lasts five of these.
+    pub(crate) heartbeat: Duration,
     pub(crate) snapshot_commands: u64,
     pub(crate) kept_entries: u64,
     pub(crate) silent_voter: Duration,
@@ -243,6 +245,7 @@ pub(crate) struct Settings {
 impl Default for Settings {
     fn default() -> Self {
         Self {
+            heartbeat: Duration::from_millis(50),
             snapshot_commands: 100_000,
             kept_entries: 1_000,
             silent_voter: Duration::from_secs(900),
@@ -312,9 +315,9 @@ impl Node {
         options.system_raft_id = (boot == 1).then_some(raft);
         options.first_start = boot == 1;
         options.free_space = Arc::new(Space(id, Arc::clone(&world.spaces)));
-        options.heartbeat = Duration::from_millis(50);
-        options.election_timeout_min = Duration::from_millis(250);
-        options.election_timeout_max = Duration::from_millis(500);
+        options.heartbeat = settings.heartbeat;
+        options.election_timeout_min = settings.heartbeat * 5;
+        options.election_timeout_max = settings.heartbeat * 10;
         options.reconcile_interval = Duration::from_millis(50);
         options.clock_interval = settings.clock_interval;
         options.prune_sweep_interval = settings.prune_interval;

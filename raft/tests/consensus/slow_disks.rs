@@ -1,6 +1,7 @@
 //! Tests elections among nodes whose syncs take most of a leader's lease.
 
 use std::process::Command;
+use std::time::Duration;
 
 use skep_raft::wire::raft::v1::ElectionReason;
 
@@ -23,8 +24,10 @@ fn alone(test: &str, sync_ms: &str) -> Option<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_disks_hand_over_in_one_term() {
-    let Some(sync_ms) = alone("slow_disks_hand_over_in_one_term", "200") else { return };
-    let cluster = Cluster::grown(3, Settings::default()).await;
+    let Some(sync_ms) = alone("slow_disks_hand_over_in_one_term", "400") else { return };
+    // A busy machine can stall this process for the usual lease, which also ends a term.
+    let settings = Settings { heartbeat: Duration::from_millis(100), ..Settings::default() };
+    let cluster = Cluster::grown(3, settings).await;
     fail::cfg("log-before-sync", &format!("sleep({sync_ms})")).unwrap();
     for number in 0..2 {
         make_folder(cluster.node(1), &format!("f{number}"), number, later()).await.unwrap();

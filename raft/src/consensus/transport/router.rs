@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
-use openraft::raft::TransferLeaderError;
+use openraft::raft::{AppendEntriesRequest, TransferLeaderError};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tonic::{Request, Response, Status, Streaming};
 
@@ -25,7 +26,7 @@ use crate::consensus::replica::{FlagGuard, Replica, snapshot_receiver, status};
 use crate::consensus::requests::{gateway_calls, standing};
 use crate::format::raft_types::{FormatError, decode_snapshot_meta, decode_vote, encode_vote};
 use crate::options::PeerIdentity;
-use crate::types::TypeConfig;
+use crate::types::{TypeConfig, Vote};
 use crate::wire::raft::v1::raft_server::Raft as RaftCalls;
 use crate::wire::raft::v1::{
     AppendReply, AppendRequest, Call, CallReply, Envelope, GroupStatusReply, Refusal, SnapshotPart,
@@ -97,8 +98,23 @@ async fn append(
     let replica = member_call(context, identity, request.envelope.as_ref()).await?;
     let rpc = codec::read_append_request(request).map_err(malformed)?;
     contradiction::check_append(&replica, &rpc).await?;
+    if replica.raft.metrics().borrow_watched().vote != rpc.vote {
+        Box::pin(accept_leader(&replica, rpc.vote)).await?;
+    }
     let response = replica.raft.append_entries(rpc).await.map_err(stopped)?;
     Ok(codec::append_reply(&response))
+}
+
+/// Lets a replica store a new leader's vote before it sees any entry, as a first heartbeat does.
+///
+/// openraft would otherwise answer that heartbeat only after the sync of the entries that arrived
+/// with it. On a slow disk, the leader's lease would end first, and the group would elect again.
+async fn accept_leader(replica: &Replica, vote: Vote) -> Result<(), Status> {
+    let heartbeat =
+        AppendEntriesRequest { vote, prev_log_id: None, leader_commit: None, entries: Vec::new() };
+    // A leader that is refused learns so from the reply to its append.
+    let _reply = replica.raft.append_entries(heartbeat).await.map_err(stopped)?;
+    Ok(())
 }
 
 /// The gRPC service that replicas on other nodes call.
