@@ -459,7 +459,7 @@ impl Cluster {
         Self { world, nodes: BTreeMap::from([(NodeId(1), first)]), settings }
     }
 
-    /// Starts `count` nodes and waits until the groups have reached their full size.
+    /// Starts `count` nodes, and waits until the groups have their full size and no replica moves.
     pub(crate) async fn grown(count: u64, settings: Settings) -> Self {
         let mut cluster = Self::begin(settings).await;
         for _ in 1..count {
@@ -471,7 +471,25 @@ impl Cluster {
                 usize::try_from(count.min(3)).expect("few"),
             )
             .await;
+        if count > 3 {
+            until("the replicas are balanced", || cluster.is_balanced()).await;
+        }
         cluster
+    }
+
+    /// Returns true if both datasources have three voters, which are spread evenly over the nodes.
+    async fn is_balanced(&self) -> bool {
+        let mut counts = Vec::new();
+        for node in self.nodes.values() {
+            let mut replicas = node.metadata.replicas().await;
+            replicas.retain(|replica| replica.group != GroupId::SYSTEM.0);
+            if replicas.iter().any(|it| it.voters.len() != 3 || it.joint || it.unsettled) {
+                return false;
+            }
+            counts.push(replicas.len());
+        }
+        counts.sort_unstable();
+        counts.iter().sum::<usize>() == 2 * 3 && counts[counts.len() - 1] - counts[0] <= 1
     }
 
     /// Waits until all replicas of the system and data groups report the given numbers of voters.
