@@ -30,6 +30,7 @@ pub(super) mod arriving_bytes;
 pub(super) mod checked_download;
 pub(crate) mod extras;
 mod listed_file;
+pub(crate) mod lost;
 pub(crate) mod multipart;
 mod open_file;
 pub(crate) mod quota;

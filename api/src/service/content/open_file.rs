@@ -11,7 +11,7 @@ use skep_ports::error_code::{ErrorCode, Failure};
 use skep_ports::{ByteStream, ReadRequest};
 
 use super::checked_download::with_rights_checks;
-use super::unrestored;
+use super::lost;
 use crate::auth::rights::{Authorized, ContentAction, PreviewContent};
 use crate::limits;
 use crate::request::context::RequestContext;
@@ -237,7 +237,7 @@ impl OpenFile {
         }
         self.check_verdict().await?;
         let range = offset..offset.saturating_add(length);
-        unrestored::check_range(&self.service, self.place().datasource(), &self.first, range).await
+        lost::check_range(&self.service, self.place(), &self.first, range).await
     }
 
     /// Streams the range for which [`OpenFile::prepare_download`] has succeeded.

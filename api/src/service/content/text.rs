@@ -5,7 +5,7 @@ use skep_convert::text::{BOM, TextEncoding, TextExtent};
 use skep_ports::ReadRequest;
 use skep_ports::error_code::{ErrorCode, Failure};
 
-use super::{OpenFile, unrestored};
+use super::{OpenFile, lost};
 use crate::request::context::RequestContext;
 
 /// A decoded file, or its beginning.
@@ -34,7 +34,7 @@ impl OpenFile {
             self.check_verdict().await?;
             let datasource = self.place().datasource();
             let length = size.min(bytes_max);
-            unrestored::check_range(&self.service, datasource, &self.first, 0..length).await?;
+            lost::check_range(&self.service, self.place(), &self.first, 0..length).await?;
             let pieces = self.service.chunks().read(ReadRequest {
                 datasource,
                 reader: crate::request::account::bytes(),

@@ -172,6 +172,15 @@ async fn a_file_beyond_repair_is_named_and_does_not_block_the_removal_of_a_dead_
     assert!(listed.contains("pydiods1 \"/common-files/0\", current version 1"), "{listed}");
     let waited = cluster.skep(0, &["progress"]).into_stdout().unwrap_err();
     assert!(waited.contains("cannot be repaired"), "{waited}");
+    let client = cluster.client(0);
+    let copy = client.request("COPY".parse().unwrap(), "/dav/common-files/0");
+    let copy = copy.header("destination", "/dav/personal-files/0").send().await.unwrap();
+    let copy = format!("{}: {}", copy.status(), copy.text().await.unwrap());
+    let range = client.get_range("/common-files/0", 0, LENGTH as u64 - 2).await.unwrap_err();
+    for refusal in [client.get("/common-files/0").await.unwrap_err(), range, copy] {
+        assert!(refusal.starts_with("500") && refusal.contains("contents are lost"), "{refusal}");
+    }
+    assert!(client.get_range("/common-files/0", 0, 9).await.is_ok(), "intact blocks are served");
     cluster.kill(2);
     assert!(run(&cluster, &["node", "remove", "n3", "--yes"]).await.contains("declared lost"));
 }

@@ -19,8 +19,8 @@ use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::limits;
 use crate::service::Service;
-use crate::service::content::unrestored;
 use crate::service::content::verdict::verdict_for_copy;
+use crate::service::content::{lost, unrestored};
 use crate::service::files::tree::absent_or_fault;
 use crate::service::paths::place::Place;
 use crate::service::{id_bytes, required};
@@ -78,7 +78,7 @@ impl StagedCopy<'_> {
         let context = self.running.context();
         let service = self.running.service();
         let length = read.length;
-        unrestored::check_range(service, read.datasource, &read.first, 0..length).await?;
+        lost::check_range(service, self.endpoints.source.subject(), &read.first, 0..length).await?;
         let body = if length == 0 {
             Box::pin(stream::empty()) as ByteStream
         } else {
