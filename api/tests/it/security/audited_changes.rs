@@ -41,6 +41,8 @@ async fn accounts_grants_and_settings_have_their_values_before_and_after() {
     let granted = logged(&office, "PUT /a/acl", row).await;
     assert_eq!(granted[0], "North in Common Files");
     assert!(granted[1].ends_with("/d|rights||read, download"), "{granted:?}");
+    let story = office.logs(&format!("+Item:{}", office.uuid("d").await)).await;
+    assert_eq!(story[0]["NodePath"], granted[0], "a grant belongs to its item's story");
     let deleted = logged(&office, &format!("DELETE /a/role/{role}"), Value::Null).await;
     assert_eq!(deleted[..2], ["North", "bob||roles|North|"]);
 

@@ -60,6 +60,7 @@ impl<'a> Ancestry<'a> {
     /// Returns the values of the terms whose items a line concerns.
     pub(super) fn concerned(&mut self, line: &AuditRecord) -> Result<Vec<&'a str>, StateError> {
         let mut terms = self.sought_above(line)?;
+        terms.extend(line.changes.iter().flat_map(|change| self.terms_of(&change.entry)));
         if !line.entry.is_empty() && ACTIONS_ON_MEMBERS.contains(&line.action.as_str()) {
             let was_below = |item: &&SoughtPlaces<'a>| {
                 item.created_at <= line.stamp
