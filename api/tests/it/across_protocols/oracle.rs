@@ -201,6 +201,7 @@ impl Oracle {
     }
 
     pub(super) fn deny(&mut self, at: &Place, user: User) {
+        self.forget_closed_by_predecessors(at, user);
         self.item(at).denied.insert(user);
         self.ever_denied.insert(user);
     }

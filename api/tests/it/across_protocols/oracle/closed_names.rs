@@ -19,6 +19,13 @@ impl Oracle {
         self.closed.retain(|place, _| place == folder || !place.is_within(folder));
     }
 
+    /// Gives up the names from which an item may have inherited, before it is denied to `user`.
+    /// That denial also binds its predecessors, so `user` no longer counts as their editor.
+    pub(super) fn forget_closed_by_predecessors(&mut self, heir: &Place, user: User) {
+        let inherited = self.denied_at(heir);
+        self.closed.retain(|_, denied| denied.contains(&user) || !denied.is_subset(&inherited));
+    }
+
     /// Passes denials to the new item at a place, if `editors` could all have edited the old one.
     pub(in crate::across_protocols) fn inherit(&mut self, at: &Place, editors: &[User]) {
         let denied = self.closed.get(at).cloned().unwrap_or_default();
