@@ -9,7 +9,8 @@ if [ "${1:-}" != --isolated ]; then
     prepare
     cd "$work"
     timeout --signal KILL 900 unshare --net --pid --mount-proc --kill-child \
-        env -i PATH="$PATH" HOME="$work" "$deploy/tests/$(basename "$0")" --isolated
+        env -i PATH="$PATH" HOME="$work" ${SKEP_MUTANT:+"SKEP_MUTANT=$SKEP_MUTANT"} \
+        "$deploy/tests/$(basename "$0")" --isolated
     exit
 fi
 ip link set lo up

@@ -150,7 +150,7 @@ impl MutatedTests {
         let member = self.folder.join(&bug.target.0);
         let mut command = Command::new(binary);
         command.args(["--exact", &bug.test]).env(SWITCH, switched_on);
-        command.env("SKEP_BIN", copy::program()?);
+        command.env("SKEP_BIN", copy::link_program(&self.folder)?);
         // Shortening a random test's failure can take longer than a test may.
         command.env("SKEP_RANDOM_SHRINK", "0");
         command.current_dir(&member).env("CARGO_MANIFEST_DIR", &member);

@@ -131,6 +131,14 @@ async fn all_who_may_change_a_file_can_break_the_lock_that_its_list_shows() {
     assert!(refused.contains("Unlock"), "{refused}");
 
     let url = format!("/a/skep/locks/{FILE}");
+    let options = json!({"matches": ".*"}).to_string();
+    let rule = json!({
+        "effect": "deny", "subjects": ["user:bob"], "resources": ["acl"], "actions": ["write"],
+        "conditions": {"NodeMetaName": {"type": "StringMatchCondition", "jsonOptions": options}},
+    });
+    let group = json!({"Uuid": "no-changes", "ResourceGroup": "acl", "Policies": [rule]});
+    node.call_as(admin, "PUT", "/a/policy", group).await;
+    assert_eq!(node.status_as(bob, "DELETE", &url, Value::Null).await, 403, "a rule on files");
     office.set(&bob.id, "read", FILE).await;
     assert_eq!(node.status_as(bob, "DELETE", &url, Value::Null).await, 403);
     assert_eq!(node.call_as(ana, "DELETE", &url, Value::Null).await["Broken"], "1");

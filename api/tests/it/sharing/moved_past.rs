@@ -179,6 +179,8 @@ async fn a_save_leaves_its_drafts_with_the_readers_of_their_folder() {
     let backup = format!("{OPEN}.bak");
     office.node.mkdir(CLOSED).await;
     office.deny(bob, CLOSED).await;
+    let feed = "/a/changes?workspace=common-files";
+    let start = office.node.call_as(bob, "GET", feed, Value::Null).await;
     office.save(&draft, "closed").await;
     office.save(&draft, "next").await;
     office.relocate(OPEN, &backup).await;
@@ -186,6 +188,10 @@ async fn a_save_leaves_its_drafts_with_the_readers_of_their_folder() {
     assert_eq!(office.send(ana, "DELETE", &format!("/dav/{backup}")).await.status, 204);
     assert_eq!(texts(&office, ana, OPEN).await.len(), 5);
     assert_eq!(texts(&office, bob, OPEN).await, ["next", "final", "the plan"]);
+    let feed = format!("{feed}&position={}", text_of(&start["Position"]));
+    let changes = office.node.call_as(bob, "GET", &feed, Value::Null).await["Changes"].to_string();
+    let is_announced = |text: &str| changes.contains(&format!(r#""Size":"{}""#, text.len()));
+    assert!(is_announced("next") && !is_announced("closed"), "{changes}");
     worker.stop().await;
     office.close().await;
 }

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use toml::{Table, Value};
@@ -25,6 +26,17 @@ const PROGRAM: &str = "skep-with-bugs";
 /// Returns the path at which the copy's `skep` is built.
 pub(super) fn program() -> Result<PathBuf, Fault> {
     Ok(target_dir()?.join("debug").join(PROGRAM))
+}
+
+/// Links the copy's program into `folder` as `skep`, which is the name that scripts call.
+pub(super) fn link_program(folder: &Path) -> Result<PathBuf, Fault> {
+    let link = folder.join("skep");
+    match symlink(program()?, &link) {
+        Err(cause) if cause.kind() != io::ErrorKind::AlreadyExists => {
+            Err(Fault::at("create", &link, cause))
+        }
+        _ => Ok(link),
+    }
 }
 
 /// Creates or updates the copy of `root` in `folder`.
