@@ -13,27 +13,30 @@ use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::unrestored;
 use crate::service::Service;
-use crate::service::paths::place::Place;
 
-/// Fails if a range of `file` is known to be lost, or still awaits a restore. `first` is the page
-/// of the manifest at its start, and later pages are not searched for losses.
+/// Fails if a range is known to be lost, or still awaits a restore. `first` is the page of the
+/// manifest at its start, and later pages are not searched for losses. `shown` returns the path.
 ///
 /// Public: the caller has read the manifest, and learns nothing else about the file.
 pub(crate) async fn check_range(
     service: &Service,
-    file: &Place,
+    datasource: DatasourceId,
     first: &ContentAnswer,
     range: Range<u64>,
+    shown: impl FnOnce() -> String,
 ) -> Result<(), Failure> {
-    unrestored::check_range(service, file.datasource(), first, range.clone()).await?;
+    unrestored::check_range(service, datasource, first, range.clone()).await?;
     let Some((page, part)) = first_lost(first, &range) else { return Ok(()) };
-    if Box::pin(is_readable(service, file.datasource(), page, part)).await {
+    if Box::pin(is_readable(service, datasource, page, part)).await {
         return Ok(());
     }
+    let is_current = first.entry.as_ref().zip(first.version.as_ref());
+    let is_current = is_current.is_none_or(|(entry, version)| entry.version == version.version);
     let why = format!(
-        "{}: stored contents are lost, because too many disks have failed; ask an administrator, \
-         who can list such files with `skep unreadable` and may have a backup",
-        file.path()
+        "{}: {} are lost, because too many disks have failed; ask an administrator, who can list \
+         such files with `skep unreadable` and may have a backup",
+        shown(),
+        if is_current { "its stored contents" } else { "an earlier version's contents" },
     );
     Err(Failure::new(ErrorCode::Internal, why))
 }

@@ -237,7 +237,11 @@ impl OpenFile {
         }
         self.check_verdict().await?;
         let range = offset..offset.saturating_add(length);
-        lost::check_range(&self.service, self.place(), &self.first, range).await
+        let (place, first) = (self.place(), &self.first);
+        lost::check_range(&self.service, place.datasource(), first, range, || {
+            place.path().to_string()
+        })
+        .await
     }
 
     /// Streams the range for which [`OpenFile::prepare_download`] has succeeded.

@@ -34,7 +34,8 @@ impl OpenFile {
             self.check_verdict().await?;
             let datasource = self.place().datasource();
             let length = size.min(bytes_max);
-            lost::check_range(&self.service, self.place(), &self.first, 0..length).await?;
+            let shown = || self.place().path().to_string();
+            lost::check_range(&self.service, datasource, &self.first, 0..length, shown).await?;
             let pieces = self.service.chunks().read(ReadRequest {
                 datasource,
                 reader: crate::request::account::bytes(),

@@ -173,14 +173,23 @@ async fn a_file_beyond_repair_is_named_and_does_not_block_the_removal_of_a_dead_
     let waited = cluster.skep(0, &["progress"]).into_stdout().unwrap_err();
     assert!(waited.contains("cannot be repaired"), "{waited}");
     let client = cluster.client(0);
-    let copy = client.request("COPY".parse().unwrap(), "/dav/common-files/0");
-    let copy = copy.header("destination", "/dav/personal-files/0").send().await.unwrap();
-    let copy = format!("{}: {}", copy.status(), copy.text().await.unwrap());
+    let transfer = async |method: &str, from: &str, to: &str| {
+        let request = client.request(method.parse().unwrap(), &format!("/dav/{from}"));
+        let answer = request.header("destination", format!("/dav/{to}")).send().await.unwrap();
+        format!("{}: {}", answer.status(), answer.text().await.unwrap())
+    };
+    let copy = transfer("COPY", "common-files/0", "personal-files/0").await;
     let range = client.get_range("/common-files/0", 0, LENGTH as u64 - 2).await.unwrap_err();
     for refusal in [client.get("/common-files/0").await.unwrap_err(), range, copy] {
-        assert!(refusal.starts_with("500") && refusal.contains("contents are lost"), "{refusal}");
+        assert!(refusal.starts_with("500") && refusal.contains("0: its stored"), "{refusal}");
     }
     assert!(client.get_range("/common-files/0", 0, 9).await.is_ok(), "intact blocks are served");
+    client.make_folder("/common-files/d").await;
+    transfer("MOVE", "common-files/0", "common-files/d/0").await;
+    client.put("/common-files/d/0", "new".into()).await;
+    let moved = transfer("MOVE", "common-files/d", "personal-files/d").await;
+    assert!(moved.contains("common-files/d/0: an earlier version's contents are lost"), "{moved}");
+    assert_eq!(client.get("/common-files/d/0").await, Ok(Some("new".into())));
     cluster.kill(2);
     assert!(run(&cluster, &["node", "remove", "n3", "--yes"]).await.contains("declared lost"));
 }

@@ -56,7 +56,7 @@ impl StagedCopy<'_> {
         let ends = [self.source_side().datasource, self.target_side().datasource];
         let verdict =
             Box::pin(verdict_for_copy(self.running.service(), ends, entry, &opened)).await?;
-        let written = self.write_copy(opened, &version).await?;
+        let written = self.write_copy(names, opened, &version).await?;
         let carried = carried.map(|it| CarriedVersion { record: Some(version.clone()), ..it });
         let put = PutFile { carried: carried.map(Box::new), verdict, ..PutFile::default() };
         self.commit(names, entry, written, version, put).await
@@ -64,6 +64,7 @@ impl StagedCopy<'_> {
 
     async fn write_copy(
         &self,
+        names: &[String],
         first: ContentAnswer,
         version: &VersionRecord,
     ) -> Result<Written, Failure> {
@@ -78,7 +79,8 @@ impl StagedCopy<'_> {
         let context = self.running.context();
         let service = self.running.service();
         let length = read.length;
-        lost::check_range(service, self.endpoints.source.subject(), &read.first, 0..length).await?;
+        lost::check_range(service, read.datasource, &read.first, 0..length, || self.shown(names))
+            .await?;
         let body = if length == 0 {
             Box::pin(stream::empty()) as ByteStream
         } else {
