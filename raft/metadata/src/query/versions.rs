@@ -46,7 +46,7 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
             // An older one may have ended in another place.
             Some(past) if !past.shows_version(&version)? => continue,
             None if sight.hides_draft(&version) => continue,
-            None if !sight.shows_version(located.entry, &version)? => break,
+            None if !sight.was_current_since(located.entry, &version)? => break,
             Some(_) | None => {}
         }
         if !sight.hides_by_rule(&located, &version)? {

@@ -427,6 +427,15 @@ impl<'a> Sight<'a> {
         if self.hides_draft(version) {
             return Ok(false);
         }
+        self.was_current_since(entry, version)
+    }
+
+    /// Returns true if a version was still current after its file came into the caller's sight.
+    pub(crate) fn was_current_since(
+        &self,
+        entry: EntryId,
+        version: &VersionRecord,
+    ) -> Result<bool, StateError> {
         let since = self.since_of(entry)?;
         if version.created_at > since {
             return Ok(true);
