@@ -56,7 +56,7 @@ pub(crate) fn places(
     for place in &mut record.earlier_places {
         place.left_at = place.left_at.min(transaction.stamp());
     }
-    stays::adopt(&mut record, carried, transaction.stamp());
+    stays::adopt(&mut record, carried, transaction.stamp())?;
     transaction.put(&key, &record);
     Ok(())
 }

@@ -17,7 +17,7 @@ use crate::state::files::{closed_name, entry, lock, precondition};
 use crate::state::limits;
 use crate::state::past::bin_role;
 use crate::state::past::feed::{self, TreeChange};
-use crate::state::past::stays::Itinerary;
+use crate::state::past::stays::{self, Itinerary};
 use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -260,7 +260,7 @@ fn relink(
         let (key, mut record) = tree::by_id(transaction, moved.entry)?;
         record.former_places.retain(|place| place.left_at != transaction.stamp());
         if transaction.level() >= Level::FIVE {
-            record.stays.retain(|stay| stay.left_at != transaction.stamp());
+            stays::forget(&mut record, transaction.stamp()..=transaction.stamp())?;
             let place = Itinerary::of(transaction.state(), moved.entry)?.present;
             record.handed_to = Some(Box::new(place));
         }

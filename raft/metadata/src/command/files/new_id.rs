@@ -19,7 +19,7 @@ use crate::state::files::path::{self, Located};
 use crate::state::files::tree::{self, Target};
 use crate::state::files::{closed_name, lock};
 use crate::state::past::bin_role;
-use crate::state::past::stays::Itinerary;
+use crate::state::past::stays::{self, Itinerary};
 use crate::state::rejection::{Stop, id, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read};
@@ -188,7 +188,7 @@ fn move_file(
     }
     let (key, record) = tree::by_id(transaction, entry)?;
     let earlier_places = former_places::bounded(places);
-    transaction.put(&key, &ByIdRecord { earlier_places, stays, ..record });
+    transaction.put(&key, &ByIdRecord { earlier_places, stays: stays::encoded(&stays), ..record });
     note::copy(transaction, source.entry, entry)?;
     // The source stays in the history, where the same restrictions must protect its content.
     origin::add(transaction, source, &file)?;

@@ -37,7 +37,7 @@ use crate::state::files::predecessor::is_restricted;
 use crate::state::files::tree::{self, Target};
 use crate::state::files::{freed_name, lock};
 use crate::state::past::bin_role;
-use crate::state::past::stays::Itinerary;
+use crate::state::past::stays::{self, Itinerary};
 use crate::state::rejection::Stop;
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -345,7 +345,7 @@ fn move_back(
         tree::relink(transaction, original, &target.folder, &target.name, Change::MovedAway)?;
     let (_, mut record) = tree::by_id(transaction, file.entry)?;
     record.former_places.retain(|place| place.left_at < freed.freed_at);
-    record.stays.retain(|stay| stay.left_at < freed.freed_at);
+    stays::forget(&mut record, freed.freed_at..)?;
     if freed.by() == FreedBy::Deletion {
         record.shares_ended_at = transaction.stamp();
     }

@@ -17,7 +17,7 @@ use crate::state::files::path::{self, Located};
 use crate::state::files::tree::{self, Parents, Target};
 use crate::state::files::{entry, lock};
 use crate::state::past::last_place::LastPlace;
-use crate::state::past::stays::Itinerary;
+use crate::state::past::stays::{self, Itinerary};
 use crate::state::past::{bin_role, hidden_version};
 use crate::state::read;
 use crate::state::rejection::{Stop, refuse};
@@ -203,7 +203,8 @@ fn undelete(
         located.current.implicit = located.is_folder() && was_implicit(transaction, &record)?;
     }
     if transaction.level() >= Level::FIVE {
-        record.stays = Itinerary::of(transaction.state(), entry)?.leaving_at(stamp);
+        record.stays =
+            stays::encoded(&Itinerary::of(transaction.state(), entry)?.leaving_at(stamp));
     }
     if above != folder.chain_with_self() {
         let there = Located { chain: above, ..located.clone() };

@@ -27,7 +27,7 @@ use crate::state::files::path::Located;
 use crate::state::files::{closed_name, lock};
 use crate::state::past::bin_role;
 use crate::state::past::feed::{self, TreeChange};
-use crate::state::past::stays::Itinerary;
+use crate::state::past::stays::{self, Itinerary};
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::transaction::{Transaction, take};
 use crate::state::{limits, read};
@@ -417,7 +417,7 @@ pub(crate) fn relink(
     }
     if transaction.level() >= Level::FIVE && located.is_within(EntryId::ROOT) {
         let places = Itinerary::of(transaction.state(), located.entry)?;
-        record.stays = places.leaving_at(transaction.stamp());
+        record.stays = stays::encoded(&places.leaving_at(transaction.stamp()));
     }
     if located.is_folder() && reach::origin::may_be_below(transaction, located.entry)? {
         reach::origin::mark(transaction, &chain)?;

@@ -4,6 +4,8 @@
 //! Invariant: the stays cover the whole time up to the last move, in order. When they no longer fit
 //! into a record, the oldest are merged, which never gives them another reader.
 
+use std::ops::RangeBounds;
+
 use bytes::Bytes;
 use prost::Message;
 use skep_placement::ids::{EntryId, RecordId};
@@ -47,16 +49,20 @@ impl Itinerary {
     /// `records` are those of an entry and of the folders above it, from the entry upwards.
     fn along(state: &dyn ReadState, records: &[ByIdRecord]) -> Result<Self, StateError> {
         let Some(own) = records.first() else { return Ok(Self::default()) };
+        let mut arrived_at = 0;
+        for record in records {
+            arrived_at = arrived_at.max(last_unrecorded_move(record)?);
+        }
         let present = Stay {
             folders: records.iter().rev().map(|it| it.parent.clone()).collect(),
             names: records.iter().rev().map(|it| it.name.clone()).collect(),
-            arrived_at: records.iter().map(last_unrecorded_move).max().unwrap_or(0),
+            arrived_at,
             ..Stay::default()
         };
-        let mut stays = own.stays.clone();
+        let mut stays = decoded(&own.stays)?;
         for (depth, folder) in (1..records.len()).rev().zip(records.iter().skip(1)) {
             let arrived_at = stays.last().map_or(own.created_at, |it| it.left_at.saturating_add(1));
-            for stay in folder.stays.iter().filter(|it| it.left_at >= arrived_at) {
+            for stay in decoded(&folder.stays)?.iter().filter(|it| it.left_at >= arrived_at) {
                 let stay =
                     Stay { arrived_at: present.arrived_at, ..stay.with_rest(&present, depth) };
                 state.charge(stay.encoded_len() / limits::BYTES_PER_READ);
@@ -87,23 +93,54 @@ impl Itinerary {
 }
 
 /// Gives an entry the stays of its predecessor in another datasource, before any of its own.
-pub(crate) fn adopt(record: &mut ByIdRecord, carried: &[Stay], stamp: u64) {
+pub(crate) fn adopt(
+    record: &mut ByIdRecord,
+    carried: &[Stay],
+    stamp: u64,
+) -> Result<(), StateError> {
     if carried.is_empty() {
-        return;
+        return Ok(());
     }
-    record.stays.retain(|stay| stay.datasource == 0 && stay.left_at > record.created_at);
-    let latest = record.stays.first().map_or(stamp, |own| own.left_at - 1);
+    let mut own = decoded(&record.stays)?;
+    own.retain(|stay| stay.datasource == 0 && stay.left_at > record.created_at);
+    let latest = own.first().map_or(stamp, |own| own.left_at - 1);
     let earlier = carried.iter().map(|it| Stay { left_at: it.left_at.min(latest), ..it.clone() });
-    record.stays = bounded(earlier.chain(std::mem::take(&mut record.stays)).collect());
+    record.stays = encoded(&bounded(earlier.chain(own).collect()));
+    Ok(())
+}
+
+/// Removes the stays of a record that ended at certain stamps.
+pub(crate) fn forget(
+    record: &mut ByIdRecord,
+    ended_at: impl RangeBounds<u64>,
+) -> Result<(), StateError> {
+    let mut stays = decoded(&record.stays)?;
+    stays.retain(|stay| !ended_at.contains(&stay.left_at));
+    record.stays = encoded(&stays);
+    Ok(())
+}
+
+/// Returns stays in the form of [`ByIdRecord::stays`].
+pub(crate) fn encoded(stays: &[Stay]) -> Vec<Bytes> {
+    stays.iter().map(|stay| stay.encode_to_vec().into()).collect()
+}
+
+fn decoded(stays: &[Bytes]) -> Result<Vec<Stay>, StateError> {
+    stays.iter().map(decode).collect()
+}
+
+fn decode(stay: &Bytes) -> Result<Stay, StateError> {
+    Stay::decode(stay.clone())
+        .map_err(|error| StateError::corrupt(format!("a former place cannot be read: {error}")))
 }
 
 /// Returns the stamp of an entry's last move that no stay records.
-fn last_unrecorded_move(record: &ByIdRecord) -> u64 {
+fn last_unrecorded_move(record: &ByIdRecord) -> Result<u64, StateError> {
     match record.stays.first() {
-        Some(first) => first.arrived_at,
+        Some(first) => Ok(decode(first)?.arrived_at),
         None => {
             let last = record.former_places.last().or_else(|| record.earlier_places.last());
-            last.map_or(0, |place| place.left_at)
+            Ok(last.map_or(0, |place| place.left_at))
         }
     }
 }
