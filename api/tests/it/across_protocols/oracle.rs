@@ -89,6 +89,8 @@ pub(super) struct Oracle {
     deleted: BTreeMap<Place, Item>,
     /// The users to whom the last denied item that was deleted at each place was denied.
     closed: BTreeMap<Place, BTreeSet<User>>,
+    /// The users who were denied any item that has been at a place.
+    once_denied: BTreeMap<Place, BTreeSet<User>>,
     /// The item that each entry would be if it came back, by its id.
     remembered: BTreeMap<String, Item>,
     /// The users to whom a policy closes [`BANNED_NAME`].
@@ -226,6 +228,7 @@ impl Oracle {
 
     /// Adds the readers that the present places and grants give.
     pub(super) fn give(&mut self) {
+        self.note_denials();
         for (at, current) in self.tree() {
             self.give_in_workspaces(&at, current);
             let shares = Vec::from_iter(self.above(&at).flat_map(|it| it.shares.iter().copied()));

@@ -14,6 +14,18 @@ impl Oracle {
         }
     }
 
+    /// Notes the present denials under their places.
+    pub(super) fn note_denials(&mut self) {
+        for (place, item) in &self.items {
+            self.once_denied.entry(place.clone()).or_default().extend(&item.denied);
+        }
+    }
+
+    /// Returns true if a new item at a place may inherit a denial that the present one lacks.
+    pub(in crate::across_protocols) fn may_close_more(&self, at: &Place) -> bool {
+        self.once_denied.get(at).is_some_and(|denied| !denied.is_subset(&self.denied_at(at)))
+    }
+
     /// Gives up the names in a folder that moves, which only loosens the upper bound.
     pub(super) fn forget_closed_below(&mut self, folder: &Place) {
         self.closed.retain(|place, _| place == folder || !place.is_within(folder));

@@ -71,14 +71,19 @@ impl Player<'_> {
         let Some((place, current)) = found else { return Ok(false) };
         let is_given = self.oracle.may_read(Reader::User(user), current);
         Property::Readers.require(is_given, || format!("{user:?} replaces {current:?}"))?;
-        let is_overtaken = self.now().files[&place].versions[0].id != version;
+        let latest = self.now().files[&place].versions[0].id.clone();
         self.oracle.write(&place, content);
-        if is_overtaken {
+        if latest != version {
             Property::Save.require(is_last, || format!("the editor displaces {current:?}"))?;
             self.oracle.give();
             self.oracle.write(&place, current);
             self.retention.supersede(content);
             self.retention.supersede(current);
+            // The newer work is current again, so the editors that have read it are not overtaken.
+            let info = world.send("editor", session.request("INFO", &[]), "").await.json();
+            for document in self.editing.documents.iter_mut().filter(|it| it.version == latest) {
+                document.version = text_of(&info["Version"]);
+            }
         } else {
             let document = &mut self.editing.documents[newest];
             document.time = text_of(&saved.json()["LastModifiedTime"]);

@@ -19,8 +19,10 @@ impl Player<'_> {
         let Some(old) = client.read(&path, &Selector::Current).await.pop() else {
             return Ok(false);
         };
-        let is_seamless =
-            recipe.is_seamless() && !(recipe.deletes_first() && place.area == Area::Bucket);
+        // A file that inherits more restrictions than the saved one has does not continue it.
+        let is_seamless = recipe.is_seamless()
+            && !(recipe.deletes_first() && place.area == Area::Bucket)
+            && !self.oracle.may_close_more(&place);
         let draft = match recipe {
             Recipe::FromDraft => Some(self.begin_draft(by, at).await?),
             _ => None,
