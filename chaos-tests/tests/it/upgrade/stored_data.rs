@@ -11,10 +11,11 @@ use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::skep_binary;
 use skep_chaos_tests::skipped::is_short_run;
+use skep_chaos_tests::wait::wait_for;
 
 use super::answers::{assert_same_answers, assert_same_pools};
 use super::release::{Release, format_at, newest_level};
-use super::{assert_intact, command, edit, json, output, refused, skep, succeeds};
+use super::{LIMIT, assert_intact, command, edit, json, output, refused, skep, succeeds};
 use crate::backup::store;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -84,6 +85,43 @@ async fn assert_files_without_parity_forbid_a_stop(cluster: &ManualCluster) {
     succeeds(cluster, 0, "workspace grant bare --user admin --permission rw").await;
     store(&mut Oracle::default(), cluster, "/bare/file", 300_000).await;
     refused(cluster, 0, "node ok-to-stop", "datasource bare has files with too few shards").await;
+}
+
+/// Releases before level 5 have no such record.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_single_node_of_each_release_keeps_its_checksums_and_finishes_its_moves() {
+    for release in Release::all().iter().filter(|release| release.level >= 5) {
+        let mut cluster = ManualCluster::new(1).await;
+        cluster.configure(false);
+        extract(release, &cluster, &["--strip-components=1", "single"]);
+        let folder = cluster.folder(0);
+        let more = ["d2", "d3"].map(|it| format!("[[device]]\npath = {:?}\n", folder.join(it)));
+        edit(&folder.join("skep.toml"), |text| text + &more.concat());
+        relocate_devices(&folder);
+        cluster.start(0).await;
+        let client = cluster.client(0);
+        let assert_files = async || {
+            for file in fs::read_dir(cluster.root().join("files")).unwrap().map(Result::unwrap) {
+                let path = format!("/common-files/{}", file.file_name().display());
+                let found = client.get(&path).await.unwrap().unwrap();
+                assert!(found == fs::read(file.path()).unwrap(), "{path}");
+            }
+        };
+        assert_files().await;
+        let checks = "skep_chunk_fast_checks_total";
+        let passed = client.counter_of(checks, "result=\"passed\"").await.unwrap();
+        assert!(passed > 0 && client.counter(checks).await == Ok(passed));
+
+        assert_eq!(json(&cluster, 0, "status").await["settled"], false);
+        succeeds(&cluster, 0, "worker resume move").await;
+        wait_for("the moves", LIMIT, async || {
+            let status = cluster.status(0)?;
+            if status["settled"] == true { Ok(()) } else { Err(status.to_string()) }
+        })
+        .await;
+        assert_files().await;
+        succeeds(&cluster, 0, "debug check").await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -195,16 +233,24 @@ pub(super) async fn unpack(release: &Release) -> ManualCluster {
     for folder in (0..3).map(|index| cluster.folder(index)) {
         let section = format!("[rpc]\npeers = {peers:?}");
         edit(&folder.join("skep.toml"), |text| text.replace("[rpc]", &section));
-        edit(&folder.join("node/devices.json"), |text| {
-            let mut list: Value = serde_json::from_str(&text).unwrap();
-            list["devices"][0]["path"] = json!(folder.join("d1"));
-            list["devices"][0]["mount_point"] = Value::Null;
-            list.to_string()
-        });
-        record_inode(&folder.join("d1/skep-device.json"));
+        relocate_devices(&folder);
         forget_mounts(&folder.join("node/backup-targets.json"));
     }
     cluster
+}
+
+/// Tells an unpacked node that its devices are `d1`, `d2` and so on in its folder.
+fn relocate_devices(folder: &Path) {
+    edit(&folder.join("node/devices.json"), |text| {
+        let mut list: Value = serde_json::from_str(&text).unwrap();
+        for (number, device) in (1..).zip(list["devices"].as_array_mut().unwrap()) {
+            let path = folder.join(format!("d{number}"));
+            record_inode(&path.join("skep-device.json"));
+            device["path"] = json!(path);
+            device["mount_point"] = Value::Null;
+        }
+        list.to_string()
+    });
 }
 
 /// Removes the recording machine's mounts from a node's notes on its backups, if it has any. A
