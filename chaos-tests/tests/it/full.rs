@@ -37,8 +37,10 @@ async fn writes_go_around_a_full_device() {
     let images = TempDir::new().unwrap();
     let folder = images.path().join("cluster");
     let _disk = small_device(&folder, 2);
-    let cluster =
-        Cluster::start(ClusterOptions { folder: Some(folder), ..ClusterOptions::nodes(3) }).await;
+    // The automatic profile would choose 1+1, and leave so small a device out.
+    let arguments = vec!["--profile".to_owned(), "2+1".to_owned()];
+    let options = ClusterOptions { folder: Some(folder), arguments, ..ClusterOptions::nodes(3) };
+    let cluster = Cluster::start(options).await;
     let mut oracle = Oracle::default();
     // At 2+1 each device gets half of every file: more than the small one holds.
     let files = usize::try_from(DISK_MIB).unwrap() * 5 / 10;

@@ -31,7 +31,7 @@ async fn measure(site: &mut BackupSite, files: Range<usize>) -> Vec<(&'static st
         shared.put(&format!("/common-files/{number}"), length + number).await;
     };
     stream::iter(files).for_each_concurrent(16, put).await;
-    let mut peaks = vec![peak(site, "backup run to")];
+    let mut peaks = vec![peak(site, "backup run to --new")];
     for line in ["backup verify to", "backup prune to --yes", "backup extract to --to out"] {
         peaks.push(peak(site, line));
     }
