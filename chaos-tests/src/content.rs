@@ -1,13 +1,12 @@
 //! Contents generated from a seed, so that tests can verify them without keeping a copy.
 
 use bytes::Bytes;
-use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
 
 /// Returns deterministic pseudo-random bytes.
 pub fn random_bytes(seed: u64, length: usize) -> Bytes {
     let mut bytes = vec![0; length];
-    StdRng::seed_from_u64(seed).fill_bytes(&mut bytes);
+    // The generators of `rand` are generic, and so would be compiled with this crate's assertions.
+    blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof().fill(&mut bytes);
     bytes.into()
 }
 
