@@ -83,7 +83,7 @@ def beside_a_scanner(program, binary, config):
             assert desktop.files()[f"x{stage}"] == b"first", "a scanned file still arrives"
 
         (found,) = (it for it in findings() if it["Path"].endswith("m-infected.txt"))
-        skep("scan", "release", found["Id"])
+        skep("scan", "release", found["Id"], "--yes")
         assert user.send("GET", "/dav/personal-files/m-infected.txt") == MARKER
         skep("scan", "disable")
         assert user.send("GET", "/dav/personal-files/z-gone.txt") == b"gone"
