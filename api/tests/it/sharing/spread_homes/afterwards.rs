@@ -20,14 +20,18 @@ fn now() -> RestorePoint {
 impl Office {
     /// Returns the paths that an undo reports as moved with their home.
     async fn moved_in_undo(&self, who: &Person, since: RestorePoint, more: Value) -> Vec<String> {
+        let conflicts = self.report_of_undo(who, since, more).await["Conflicts"].take();
+        assert!(column(&conflicts, "/Reason").iter().all(|it| it == "HomeMoved"), "{conflicts}");
+        column(&conflicts, "/Path")
+    }
+
+    async fn report_of_undo(&self, who: &Person, since: RestorePoint, more: Value) -> Value {
         let request = changed(&json!({"Since": instant::show(since.at)}), &more);
         let queued = self.node.call_as(who, "POST", "/a/skep/undo", request).await;
         let route = format!("/a/skep/undo/{}", text_of(&queued["Id"]));
         let report = async || self.node.call_as(who, "GET", &route, Value::Null).await;
         self.node.eventually("the undo", async || report().await["Status"] == "Finished").await;
-        let conflicts = report().await["Conflicts"].take();
-        assert!(column(&conflicts, "/Reason").iter().all(|it| it == "HomeMoved"), "{conflicts}");
-        column(&conflicts, "/Path")
+        report().await
     }
 
     /// Lets the operator restore a path, and reads a file in the copy that this makes.
@@ -80,6 +84,27 @@ async fn damage_from_before_two_moves_is_reported_and_restored() {
     assert_eq!(office.copied(ana, HOME, second, "/later.txt").await, "later");
     office.hand_over_to("bob").await;
     assert_eq!(office.copied(bob, INHERITED, first, "/gone.txt").await, "gone");
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_undo_in_all_homes_reports_the_new_files_that_a_move_has_put_out_of_reach() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    let since = now();
+    office.write("personal-files/new.txt", "new").await;
+    office.write("personal-files/deleted.txt", "deleted").await;
+    let deleted = office.send(&office.ana, "DELETE", "/dav/personal-files/deleted.txt").await;
+    assert_eq!(deleted.status, 204);
+    office.spread_home("ana").await;
+
+    let admin = office.node.admin().await;
+    for is_preview in [true, false] {
+        let wanted = json!({"By": "ana", "RecycleNew": true, "DryRun": is_preview});
+        let report = office.report_of_undo(&admin, since, wanted).await;
+        assert_eq!(report["ConflictCount"], 1, "{report}");
+    }
     worker.stop().await;
     office.close().await;
 }

@@ -173,7 +173,7 @@ impl UndoPlanner<'_> {
             return Ok(PageFlow::GoOn);
         }
         match self.timeline.latest(&last)? {
-            Some(latest) if latest.stamp == change.stamp => return self.plan_entry(&last),
+            Some(latest) if latest.stamp == change.stamp => return self.plan_entry(&last, &change),
             Some(latest) if latest.by == ChangedBy::Author => {}
             Some(latest) if latest.by == ChangedBy::Undo && !is_return => {}
             Some(_) | None => self.report_overtaken(&last, change)?,
@@ -182,7 +182,11 @@ impl UndoPlanner<'_> {
     }
 
     /// Plans an entry whose latest change is the author's.
-    fn plan_entry(&mut self, last: &LastPlace) -> Result<PageFlow, StateError> {
+    fn plan_entry(
+        &mut self,
+        last: &LastPlace,
+        change: &EntryChange,
+    ) -> Result<PageFlow, StateError> {
         let is_return = self.query.pass() == UndoPass::Returns;
         match self.goal(last)? {
             Goal::Return(former) if is_return => {
@@ -192,6 +196,11 @@ impl UndoPlanner<'_> {
                 self.page.has_deferred = true;
             }
             Goal::Unknown(obstacle) if is_return => self.skip(last, None, obstacle)?,
+            // A new entry has left the datasource with its folder, so it cannot be recycled here.
+            Goal::Absent { .. } if !is_return && goals::has_left_with_folder(last) => {
+                let place = change.to.as_ref().filter(|it| it.is_in_tree());
+                self.skip(last, place, UndoObstacle::MovedBetweenWorkspaces)?;
+            }
             Goal::Absent { since, .. } if !last.is_deleted() => {
                 if let Some(root) = self.scopes.for_removal(last)? {
                     if !is_return {

@@ -45,6 +45,13 @@ pub(super) fn is_deleted_itself(last: &LastPlace) -> bool {
     last.located.place.is_none() || last.records.get(1).is_some_and(ByIdRecord::is_bin)
 }
 
+/// Returns true if a job has taken a folder above the entry out of the tree.
+pub(super) fn has_left_with_folder(last: &LastPlace) -> bool {
+    last.above.first() != Some(&EntryId::ROOT)
+        && last.located.place.is_some()
+        && !last.records.iter().any(ByIdRecord::is_bin)
+}
+
 impl FormerState {
     pub(super) fn is_elsewhere(&self, last: &LastPlace) -> bool {
         let present = last.located.place.as_ref();
