@@ -116,14 +116,16 @@ fn render(all: &[SeriesReport]) -> String {
     let bit_flips: u64 = passed.clone().flatten().map(|run| run.bit_flips).sum();
     let streaks =
         passed.flat_map(|runs| runs.split(|run| !run.faults.contains(&Fault::PowerCutAll)));
+    let streaks: Vec<usize> = streaks.map(<[RunReport]>::len).collect();
     format!(
         "{INTRODUCTION}\n## Faults\n\n{}{}\n\
-         - Power cuts of one whole cluster in a row, without a loss: **{}**\n\
+         - Power cuts of a whole cluster without a loss: **{}**, of which up to {} in a row\n\
          - Bits flipped without a wrong byte served: **{bit_flips}**\n\n\
          ## Outages\n\n{}\n{}## Commits\n\n{}\n## Runs that did not pass\n{}",
         table("fault", &by_fault),
         row("**all runs**", &fresh.flat_map(|series| &series.runs).collect::<Vec<_>>()),
-        streaks.map(<[RunReport]>::len).max().unwrap_or(0),
+        streaks.iter().sum::<usize>(),
+        streaks.iter().max().unwrap_or(&0),
         outage_table(&by_fault),
         lived_in::section(all),
         table("commit", &by_commit),
