@@ -148,6 +148,9 @@ async fn timed_search(client: &Client, query: &Value, folder: &str, count: usize
     .await;
     let (took, results) = (started.elapsed(), found["Results"].as_array().unwrap());
     assert_eq!(results.len(), count, "{query}");
-    assert!(results.iter().all(|node| node["Path"].as_str().unwrap().starts_with(folder)));
+    // An exact name comes first, so the search for "0" also finds the folder itself.
+    for path in results.iter().map(|node| node["Path"].as_str().unwrap()) {
+        assert!(format!("{path}/").starts_with(folder), "{query}: {path}");
+    }
     took
 }
