@@ -72,8 +72,12 @@ pub fn skep_for(config: &Path, arguments: &[&str]) -> CommandOutput {
 
 /// Runs a tool of the system. Returns its output, or its error output if it fails.
 pub(crate) fn run_tool(command: &mut Command) -> Result<String, String> {
-    let output = command.env("PATH", "/usr/sbin:/sbin:/usr/bin:/bin").output();
-    let output = output.map_err(|error| format!("{command:?}: {error}"))?;
+    run_program(command.env("PATH", "/usr/sbin:/sbin:/usr/bin:/bin"))
+}
+
+/// Like [`run_tool`], for a program that is found on the user's `PATH`.
+pub(crate) fn run_program(command: &mut Command) -> Result<String, String> {
+    let output = command.output().map_err(|error| format!("{command:?}: {error}"))?;
     match output.status.success() {
         true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
         false => Err(format!("{command:?}: {}", String::from_utf8_lossy(&output.stderr).trim())),

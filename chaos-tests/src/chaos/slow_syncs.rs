@@ -9,7 +9,7 @@ use std::process::Command;
 
 use super::testbed::Host;
 use super::text;
-use crate::processes::run_tool;
+use crate::processes::run_program;
 
 /// The file with the delay and the pattern of paths. Removing it also ends the current delays.
 const RULE: &str = "sync-delay";
@@ -28,7 +28,7 @@ pub(super) fn compile(folder: &Path) -> Result<PathBuf, String> {
     let mut compiler = Command::new("cc");
     compiler.arg(format!("-DRULE={RULE:?}")).arg(format!("-DPROOF={PROOF:?}"));
     compiler.arg(format!("-DREAD_RULE={READ_RULE:?}")).arg(format!("-DEVERY_SYNC={EVERY_SYNC:?}"));
-    run_tool(compiler.args(["-std=c23", "-shared", "-fPIC", "-o"]).arg(&library).arg(source))?;
+    run_program(compiler.args(["-std=c23", "-shared", "-fPIC", "-o"]).arg(&library).arg(source))?;
     Ok(library)
 }
 
