@@ -13,7 +13,10 @@ impl Log {
     /// # Errors
     /// Returns the damage that was found. The log remains usable.
     pub fn scrub(&self) -> Result<(), LogError> {
-        let segments = || self.shared.memory().files.keys().copied().collect::<Vec<u64>>();
+        let segments = || {
+            let _settled = self.shared.folder();
+            self.shared.memory().files.keys().copied().collect::<Vec<u64>>()
+        };
         // The writer may add or unlink a segment during a pass, which can look like damage.
         let found = self.read_all().or_else(|_unconfirmed| {
             let before = segments();

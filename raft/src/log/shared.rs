@@ -34,6 +34,7 @@ pub struct Pressure {
 /// The state shared by the writer and all groups.
 pub(crate) struct LogShared {
     memory: Mutex<LogMemory>,
+    folder: Mutex<()>,
     /// Notified when a request is queued or the log closes.
     pub(crate) work: Condvar,
     /// Bounds the writer's queue, with one permit per byte.
@@ -66,6 +67,7 @@ impl LogShared {
     ) -> Self {
         Self {
             memory: Mutex::new(memory),
+            folder: Mutex::default(),
             work: Condvar::new(),
             room: Arc::new(Semaphore::new(limits::WAITING_BYTES_MAX)),
             idle_delay,
@@ -85,6 +87,12 @@ impl LogShared {
     /// Another thread panicked while holding the lock, so the state may be inconsistent.
     pub(crate) fn memory(&self) -> MutexGuard<'_, LogMemory> {
         self.memory.lock().expect("no thread panics while it holds the log's memory")
+    }
+
+    /// Locks the set of segments. The writer holds this lock from the moment at which it adds or
+    /// unlinks a file until the memory knows of that. Take it before [`Self::memory`].
+    pub(crate) fn folder(&self) -> MutexGuard<'_, ()> {
+        self.folder.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs the callbacks of a durable batch, in order.

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 pub use stepped::SteppedLog;
 
@@ -44,6 +45,8 @@ pub struct Faults {
     pub full_times: u32,
     /// The number of times that reserved space can be released.
     pub set_aside: u32,
+    /// The time that each sync of the folder takes.
+    pub folder_sync_time: Duration,
 }
 
 #[derive(Clone, Default)]
@@ -327,6 +330,8 @@ impl LogFiles for SimFiles {
     }
 
     fn sync_folder(&self) -> io::Result<()> {
+        let time = self.state().faults.folder_sync_time;
+        std::thread::sleep(time);
         let mut state = self.state();
         state.operate(self.boot)?;
         if state.faults.ignore_syncs {

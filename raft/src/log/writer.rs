@@ -289,6 +289,7 @@ impl LogWriter {
             "rolling over would overwrite segment {}",
             header.segment
         );
+        let _changing = self.shared.folder();
         self.segment = segment::create(self.files.as_ref(), &header, None)?;
         counter!(names::SYNCS).increment(1);
         self.shared.memory().files.insert(self.segment.number, self.segment.reader());
@@ -342,6 +343,7 @@ impl LogWriter {
             let in_use = self.shared.memory().has_log_starting_in(oldest);
             assert!(!in_use, "cannot unlink segment {oldest}: it still has live entries");
             let name = segment::name(oldest);
+            let _changing = self.shared.folder();
             fail::fail_point!("log-before-unlink");
             match self.files.unlink(&name) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}

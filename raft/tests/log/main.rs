@@ -7,4 +7,5 @@ mod faults;
 mod folders;
 mod random;
 mod rig;
+mod scrub;
 mod suite;
