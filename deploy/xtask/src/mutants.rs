@@ -23,7 +23,7 @@ use serde_json::Value;
 use self::bug::{Bug, SWITCH, TestTarget};
 use crate::fault::Fault;
 use crate::profile::Profile;
-use crate::{bench, output, packages, rocksdb, target};
+use crate::{bench, output, packages, rocksdb, target, test_run};
 
 const RESULTS: &str = "chaos-tests/RESULTS.md";
 /// The heading of the last section of the results. The chaos runner writes everything above it.
@@ -151,6 +151,7 @@ impl MutatedTests {
         let mut command = Command::new(binary);
         command.args(["--exact", &bug.test]).env(SWITCH, switched_on);
         command.env("SKEP_BIN", copy::link_program(&self.folder)?);
+        command.env("SKEP_TOOLS_PATH", test_run::search_path()?);
         // Shortening a random test's failure can take longer than a test may.
         command.env("SKEP_RANDOM_SHRINK", "0");
         command.current_dir(&member).env("CARGO_MANIFEST_DIR", &member);
@@ -165,7 +166,9 @@ impl MutatedTests {
 }
 
 fn run_test(command: &mut Command, log: &Path) -> io::Result<TestEnd> {
-    let file = File::create(log)?;
+    File::create(log)?;
+    // A skipped test may open the log again, and later output must not overwrite its line.
+    let file = File::options().append(true).open(log)?;
     let mut child = command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file).spawn()?;
     let started = Instant::now();
     while child.try_wait()?.is_none() {

@@ -24,6 +24,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 use steps::{StepAction, TestStep};
 
+pub(crate) use deployment_tools::search_path;
 pub(crate) use long_part::LongPart;
 
 /// The nice value of the lowest priority.

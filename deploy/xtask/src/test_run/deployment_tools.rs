@@ -99,7 +99,7 @@ fn servers_folder() -> Result<PathBuf, Fault> {
 }
 
 /// Returns `PATH` with the folders of these tools and of the client programs in front.
-pub(super) fn search_path() -> Result<OsString, Fault> {
+pub(crate) fn search_path() -> Result<OsString, Fault> {
     let mut path = OsString::new();
     let clients = super::client_programs::folders()?.map(Ok);
     let tools = TOOLS.iter().chain(&LONG_TOOLS).map(DeploymentTool::folder);
