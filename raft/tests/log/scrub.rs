@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use skep_raft::log::testing::{Faults, SimFiles};
 use skep_raft::log::{Log, LogError};
 
-use crate::rig::{Answers, entry, group, ignore, options, position};
+use crate::rig::{Answers, entry, group, ignore, open, options, position};
 
 const ENTRIES: u64 = 60;
 const LIMIT: Duration = Duration::from_secs(30);
@@ -45,9 +45,14 @@ fn segments_that_come_and_go_on_a_slow_disk_are_no_damage() {
 #[test]
 fn a_segment_that_the_disk_has_lost_is_damage() {
     let files = SimFiles::new(512);
-    let log = Log::open(options(), Arc::new(files.clone())).unwrap();
-    fill_several_segments(&log);
+    // A scrub reports nothing if a segment begins during its pass, so no writer may run beside it.
+    let mut stepped = open(&files).unwrap();
+    for index in 1..=ENTRIES {
+        group(&stepped.log).submit_append(vec![entry(1, index, 1000)], ignore()).unwrap();
+        stepped.step().unwrap();
+    }
+    stepped.log.scrub().expect("the log is sound");
 
     files.erase(files.contents().keys().next().unwrap());
-    assert!(matches!(log.scrub(), Err(LogError::Damaged { .. })));
+    assert!(matches!(stepped.log.scrub(), Err(LogError::Damaged { .. })));
 }
