@@ -148,5 +148,14 @@ async fn delete_if_exists(side: Unrestricted<'_>, path: EntryPath) -> Result<(),
         recursive_forbidden,
         ..DeleteEntry::default()
     };
-    side.change(tree_command::What::DeleteEntry(delete)).await
+    side.change(tree_command::What::DeleteEntry(delete)).await.or_else(accept_gone)
+}
+
+/// Accepts that a leftover is gone already. The job's node, the sweep and requests can all clean up
+/// after a job at the same time.
+pub(super) fn accept_gone(failure: Failure) -> Result<(), Failure> {
+    if matches!(failure.code, ErrorCode::NotFound | ErrorCode::ParentNotFound) {
+        return Ok(());
+    }
+    Err(failure)
 }

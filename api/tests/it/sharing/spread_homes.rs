@@ -3,7 +3,7 @@
 mod afterwards;
 mod unchanged;
 
-use futures_util::future::join3;
+use futures_util::future::{join_all, join3};
 use serde_json::{Value, json};
 use skep_metadata::wire::meta::v1::{
     CancelJob, ClaimJob, ClosedHome, ClusterCommand, EntryPath, HomeStep, JobCommand, MoveEntry,
@@ -186,6 +186,34 @@ async fn a_closed_home_turns_requests_away_until_its_stopped_job_is_swept() {
     let late = skep_metadata::wire::meta::v1::Command { what: Some(close), ..Default::default() };
     let deadline = tokio::time::Instant::now() + std::time::Duration::from_secs(30);
     assert!(office.node.metadata.propose(GroupId::SYSTEM, late, deadline).await.is_err());
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn several_requests_may_clean_up_after_a_stopped_move_at_once() {
+    let office = Office::grown().await;
+    for number in 0..40 {
+        office.write(&format!("{PLANS}/{number}"), "text").await;
+    }
+    for _ in 0..6 {
+        let mut request = office.planned_move("ana").await;
+        request["CloseFirst"] = true.into();
+        let job = text_of(&office.administer("POST", MOVE_ROUTE, request.clone()).await["Job"]);
+        let view = office.node.metadata.system_stale();
+        let to = view.datasource_by_name(&text_of(&request["To"])).ok().flatten().expect("a part");
+        let mut applied = office.node.metadata.watch_applied(GroupId(to.id)).expect("a replica");
+        let (begun, worker) = (*applied.borrow(), office.node.start_worker());
+        let staged = applied.wait_for(|index| *index >= begun + 5);
+        let staged = tokio::time::timeout(std::time::Duration::from_secs(60), staged);
+        assert!(staged.await.is_ok(), "nothing was staged");
+        worker.stop().await;
+        let job = job.parse::<RecordId>().expect("an id").0.to_vec().into();
+        office.change_job(job_command::What::Cancel(CancelJob { job })).await;
+        let stay = json!({"Login": "ana", "To": "personal"});
+        join_all((0..8).map(|_| office.administer("POST", MOVE_ROUTE, stay.clone()))).await;
+    }
+    assert_eq!(office.node.names(&office.ana.token, PLANS).await.len(), 41);
+    office.check_counts().await;
     office.close().await;
 }
 

@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use super::freed_paths::FreedPaths;
 use crate::limits;
 use crate::service::jobs::claimed_job::ClaimedJob;
+use crate::service::jobs::leftovers::accept_gone;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::transfer::duplicates::by_id;
 use crate::service::jobs::transfer::remove_source::hidden_source_path;
@@ -200,7 +201,7 @@ impl<'a> RouteChange<'a> {
             return Ok(());
         }
         let delete = DeleteEntry { path: Some(copy), permanently: true, ..DeleteEntry::default() };
-        self.change(self.to, tree_command::What::DeleteEntry(delete)).await
+        self.change(self.to, tree_command::What::DeleteEntry(delete)).await.or_else(accept_gone)
     }
 
     fn has_switched(self, view: &SystemView) -> Result<bool, Failure> {
