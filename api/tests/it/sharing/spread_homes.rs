@@ -116,6 +116,28 @@ async fn a_home_keeps_its_versions_bins_shares_and_denials() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn versions_that_are_copied_together_keep_their_records() {
+    let office = Office::grown().await;
+    let worker = office.node.start_worker();
+    for number in 1..=20 {
+        office.save(PLAN, &"x".repeat(number * 500)).await;
+    }
+    let versions = async || {
+        let route = format!("/n/node/{}/versions", office.uuid(PLAN).await);
+        office.node.call_as(&office.ana, "POST", &route, json!({})).await["Versions"].take()
+    };
+    let before = versions().await;
+    assert_eq!(column(&before, "/VersionId").len(), 21);
+
+    office.spread_home("ana").await;
+
+    assert_eq!(versions().await, before);
+    worker.stop().await;
+    office.check_counts().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_write_is_lost_and_no_file_looks_deleted_during_moves() {
     let office = Office::grown().await;
     let worker = office.node.start_worker();

@@ -6,7 +6,7 @@
 
 use skep_metadata::wire::meta::v1::{
     CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, Entry, EntryKind, Precondition,
-    SetTimes, answer, query, tree_command,
+    SetTimes, WalkEntry, answer, query, tree_command,
 };
 use skep_ports::error_code::{ErrorCode, Failure};
 
@@ -56,9 +56,14 @@ impl StagedCopy<'_> {
             }
             let page = self.changed(position).await?;
             self.source_instant = position.until;
+            let mut files = Vec::new();
             for difference in &page.differences {
-                self.follow(difference).await?;
+                if let Some(file) = self.follow(difference).await? {
+                    let names = difference.names.clone();
+                    files.push(WalkEntry { names, entry: Some(file), ..WalkEntry::default() });
+                }
             }
+            self.files(&files).await?;
             self.recopy_notes().await?;
             (position.at, position.until) = (position.until, 0);
             self.running.set_position(position.clone());
@@ -164,8 +169,9 @@ impl StagedCopy<'_> {
         }
     }
 
-    /// Applies one difference to the staged copy. Parents must be applied before their members.
-    async fn follow(&mut self, difference: &Difference) -> Result<(), Failure> {
+    /// Applies one difference to the staged copy, except that it returns a file instead of staging
+    /// it. Parents must be applied before their members.
+    async fn follow(&mut self, difference: &Difference) -> Result<Option<Entry>, Failure> {
         let names = difference.names.as_slice();
         let name = names.last().cloned().unwrap_or_default();
         let is = difference.is.as_ref().map(|record| Entry { name, ..shown(record) });
@@ -176,7 +182,7 @@ impl StagedCopy<'_> {
             let times = SetTimes { path: Some(self.built_path(names)), mtime: is.mtime };
             return step(self.running, &self.endpoints.target, tree_command::What::SetTimes(times))
                 .await
-                .map(|_done| ());
+                .map(|_done| None);
         }
         let wanted = is.as_ref().map(|is| self.id_for(names, is));
         match self.target_side().stat(self.built_path(names)).await?.as_ref().map(entry_id) {
@@ -206,13 +212,9 @@ impl StagedCopy<'_> {
                 while self.members_after(names, &mut after).await?.1 {
                     self.renew().await?;
                 }
-                Ok(())
+                Ok(None)
             }
-            Some(is) => {
-                self.file(names, &is).await?;
-                self.notes([(names, &is)]).await
-            }
-            None => Ok(()),
+            file => Ok(file),
         }
     }
 }

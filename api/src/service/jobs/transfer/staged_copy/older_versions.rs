@@ -1,21 +1,28 @@
-//! Copies the older versions of a file that moves to another datasource, newest first.
+//! Copies the older versions of a file that moves to another datasource, several at a time.
 //!
 //! They are read regardless of the user's rights, because the move would otherwise destroy those
 //! that a rule hides from its user.
 
 use std::collections::BTreeSet;
 
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_metadata::wire::meta::v1::{
     Attachments, CarriedVersion, ContentQuery, Entry, EntryPath, VersionPage, VersionRecord,
     VersionsQuery, answer, query,
 };
 use skep_ports::error_code::Failure;
 
-use super::StagedCopy;
 use super::content::is_committed;
+use super::{FILES_AT_ONCE, StagedCopy};
 use crate::limits;
 use crate::service::jobs::transfer::duplicates::by_id;
 use crate::service::jobs::unrestricted::Unrestricted;
+
+/// The maximum number of one file's versions that are copied concurrently.
+const VERSIONS_AT_ONCE: usize = limits::JOB_COMMANDS / FILES_AT_ONCE;
+/// Their maximum total size, unless there is only one. Small ones mostly wait for their commits.
+const BYTES_AT_ONCE: u64 = 8 << 20;
 
 impl StagedCopy<'_> {
     /// Adds the versions that the staged file lacks.
@@ -25,7 +32,7 @@ impl StagedCopy<'_> {
         file: &Entry,
     ) -> Result<(), Failure> {
         let Attachments { places, stays, .. } = self.source_side().past_of(&file.entry).await?;
-        let carried = CarriedVersion { record: None, is_older: true, places, stays };
+        let carried = &CarriedVersion { record: None, is_older: true, places, stays };
         let mut before = file.version_number;
         loop {
             let staged = versions(self.target_side(), self.built_path(names), before).await?;
@@ -35,17 +42,24 @@ impl StagedCopy<'_> {
             }
             let staged: BTreeSet<u64> = staged.versions.iter().map(|it| it.number).collect();
             let page = versions(self.source_side(), by_id(&file.entry), before).await?;
-            for version in &page.versions {
-                before = version.number;
-                let mut tries = 0;
-                while !staged.contains(&version.number)
-                    && !is_committed(
-                        self.copy_older(names, file, version, &carried).await,
-                        &mut tries,
-                    )
-                    .await?
-                {}
+            before = page.versions.last().map_or(before, |oldest| oldest.number);
+            let mut copies: Vec<BoxFuture<'_, Result<(), Failure>>> = Vec::new();
+            let mut largest = 1;
+            for version in page.versions.iter().filter(|it| !staged.contains(&it.number)) {
+                largest = version.size.max(largest);
+                copies.push(Box::pin(async move {
+                    let mut tries = 0;
+                    loop {
+                        let copied = self.copy_older(names, file, version, carried).await;
+                        if is_committed(copied, &mut tries).await? {
+                            return Ok(());
+                        }
+                    }
+                }));
             }
+            let fitting = usize::try_from(BYTES_AT_ONCE / largest).unwrap_or(usize::MAX);
+            let at_once = fitting.clamp(1, VERSIONS_AT_ONCE);
+            stream::iter(copies).buffer_unordered(at_once).try_collect::<()>().await?;
             if !page.more {
                 return Ok(());
             }
