@@ -225,8 +225,9 @@ async fn a_former_owner_of_a_move_deletes_nothing_from_the_staged_copy() {
     node.chunks.held.send_replace(true);
     let job = begin(&node, &token, "move", &parameters).await;
     wait_for_reads(&node, 2).await;
-    // Block the job again while it catches up with `b`, just before it comes to `c`.
-    node.write("personal-files/dir/b", "beta").await;
+    // Block the job again in the new folder `b`, which it fills before it comes to `c`.
+    node.mkdir("personal-files/dir/b").await;
+    node.write("personal-files/dir/b/file", "beta").await;
     node.write("personal-files/dir/c", "changed").await;
     advance(&node, 2).await;
     // A stop ends the lease, as another node's claim would.
@@ -399,7 +400,9 @@ async fn a_staged_file_keeps_its_note_if_only_a_later_content_lacks_it() {
     advance(&node, 2).await;
     node.write("personal-files/dir/z", "clean").await;
     tag(&node, &token, "personal-files/dir/z", "").await;
-    node.write("personal-files/dir/c", "gamma").await;
+    // The job fills a new folder before it comes to `z`.
+    node.mkdir("personal-files/dir/c").await;
+    node.write("personal-files/dir/c/file", "gamma").await;
     advance(&node, 1).await;
 
     let mut path = staged_path(&node).await;
