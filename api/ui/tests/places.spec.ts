@@ -73,7 +73,7 @@ test('in a low window, the files come first and all else is in reach @long', asy
 test.describe('on a phone', () => {
   test.use({ viewport: { width: 390, height: 800 }, hasTouch: true });
 
-  async function swipe(page: Page, across: number, along = 0) {
+  async function swipe(page: Page, across: number, along = 0, meanwhile?: () => Promise<void>) {
     const input = await page.context().newCDPSession(page);
     // The times are given, so that a busy machine makes no slow swipe.
     const timestamp = Date.now() / 1000;
@@ -90,6 +90,7 @@ test.describe('on a phone', () => {
         touchPoints,
         timestamp: timestamp + share / 5,
       });
+      if (type === 'touchStart') await meanwhile?.();
     }
   }
 
@@ -106,7 +107,13 @@ test.describe('on a phone', () => {
     await swipe(page, -100, 200);
     await swipe(page, -200);
     await expect(title).toHaveText('b.txt');
-    await swipe(page, 200);
+    // The element under the finger disappears, as a placeholder does when its file arrives.
+    const cover = await page.locator('dialog .stage').evaluateHandle((stage) => {
+      const placeholder = stage.appendChild(document.createElement('div'));
+      placeholder.style.cssText = 'position: fixed; inset: 0; z-index: 9';
+      return placeholder;
+    });
+    await swipe(page, 200, 0, () => cover.evaluate((placeholder) => placeholder.remove()));
     await expect(title).toHaveText('a.txt');
     await swipe(page, 200);
     await expect(title).toHaveText('wide.csv');

@@ -11,26 +11,31 @@ export type SwipeKey = 'ArrowLeft' | 'ArrowRight';
 export function watchSwipes(area: HTMLElement, onswipe: (key: SwipeKey) => void) {
   const ended = new AbortController();
   const options = { passive: true, signal: ended.signal };
-  let start: { touch: Touch; atMs: number; scrollable: Set<SwipeKey> } | undefined;
+  let stopWaiting: (() => void) | undefined;
 
-  function begin({ touches, timeStamp }: TouchEvent) {
-    const isFree = touches.length === 1 && !isTaken(touches[0]);
-    start = isFree
-      ? { touch: touches[0], atMs: timeStamp, scrollable: scrollableSides(touches[0]) }
-      : undefined;
-  }
+  function begin({ touches, timeStamp: beganAtMs }: TouchEvent) {
+    stopWaiting?.();
+    const start = touches[0];
+    if (touches.length !== 1 || isTaken(start)) return;
+    const scrollable = scrollableSides(start);
 
-  function end({ changedTouches: [touch], timeStamp }: TouchEvent) {
-    if (!start || timeStamp - start.atMs > DURATION_MAX_MS || getSelection()?.toString()) return;
-    const across = touch.clientX - start.touch.clientX;
-    const along = touch.clientY - start.touch.clientY;
-    const key = across < 0 ? 'ArrowRight' : 'ArrowLeft';
-    const isSideways = Math.abs(across) >= Math.max(DISTANCE_MIN_PX, 2 * Math.abs(along));
-    if (isSideways && !start.scrollable.has(key)) onswipe(key);
+    function end({ changedTouches: [touch], timeStamp }: TouchEvent) {
+      stopWaiting?.();
+      if (timeStamp - beganAtMs > DURATION_MAX_MS || getSelection()?.toString()) return;
+      const across = touch.clientX - start.clientX;
+      const along = touch.clientY - start.clientY;
+      const key = across < 0 ? 'ArrowRight' : 'ArrowLeft';
+      const isSideways = Math.abs(across) >= Math.max(DISTANCE_MIN_PX, 2 * Math.abs(along));
+      if (isSideways && !scrollable.has(key)) onswipe(key);
+    }
+
+    // A placeholder under the finger may be removed, and its events then no longer reach the area.
+    const target = start.target as HTMLElement;
+    target.addEventListener('touchend', end, options);
+    stopWaiting = () => target.removeEventListener('touchend', end);
   }
 
   area.addEventListener('touchstart', begin, options);
-  area.addEventListener('touchend', end, options);
   return () => ended.abort();
 }
 
