@@ -210,6 +210,7 @@ test('the console refuses to overwrite a record that has changed @long', async (
   await press(page, 'Save rule');
   await expect(page.getByRole('alert')).toContainText('changed this meanwhile');
   await admin.call('DELETE', `/a/policy/${id}`);
+  await press(page, 'Discard');
 
   await goTo(page, 'Settings');
   const audit = await admin.call('GET', '/a/skep/audit/settings');

@@ -1,7 +1,7 @@
 // A dialog or a button does what it says, and neither more nor twice.
 import type { Page } from '@playwright/test';
 import { button, choose, folderWith, names, row } from './support/files';
-import { expect, signIn, test, unique, type Client } from './support/fixture';
+import { checkAccessibility, expect, signIn, test, unique, type Client } from './support/fixture';
 import { inspect } from './support/inspect';
 import { chooseAction, fill, press, say, submit } from './support/steps';
 import { onDisk, upload } from './support/uploads';
@@ -206,7 +206,10 @@ test('a text outlasts the end of the session @long', async ({ page, admin, conte
   await tab.waitForURL(/login/);
   await signIn(tab, ana);
   await tab.close();
-  await press(page, 'Save');
+  // After a quick sign-in, the first save is still being retried, and succeeds.
+  await expect(page.getByText('Saving…')).toBeHidden();
+  const save = page.getByRole('button', { name: 'Save', exact: true });
+  if (await save.isEnabled()) await save.click();
   await expect(page.getByText('All changes saved')).toBeVisible();
   expect(String(await ana.get('personal-files/a.txt'))).toBe('kept');
 });
@@ -245,7 +248,9 @@ test.describe('on a phone', () => {
       .locator('.ext')
       .evaluate((end) => getComputedStyle(end, '::before').content);
     expect(drawn).toContain('2_0042');
-    await inspect(page, 'long-name');
+    await expect(row(page, name).getByRole('link')).toHaveAccessibleName(name);
+    // axe does not read drawn text, so it takes the name for one without its end.
+    await checkAccessibility(page, 'label-content-name-mismatch');
   });
 });
 
