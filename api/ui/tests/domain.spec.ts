@@ -77,7 +77,7 @@ test('a provider names an entry by its SID or its principal name @long', async (
     await page.getByLabel('Subject').fill(attributeOf('bob', attribute)!);
     await page.keyboard.press('Enter');
     await expectProfile(page, 'bob');
-    await connector('delete', 'other');
+    await connector('delete', 'other', '--yes');
   }
   provider.stop();
 });
