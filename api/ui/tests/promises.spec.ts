@@ -1,7 +1,7 @@
 // A dialog or a button does what it says, and neither more nor twice.
 import type { Page } from '@playwright/test';
 import { button, choose, folderWith, names, row } from './support/files';
-import { checkAccessibility, expect, signIn, test, unique, type Client } from './support/fixture';
+import { expect, signIn, test, unique, type Client } from './support/fixture';
 import { inspect } from './support/inspect';
 import { chooseAction, fill, press, say, submit } from './support/steps';
 import { onDisk, upload } from './support/uploads';
@@ -249,8 +249,7 @@ test.describe('on a phone', () => {
       .evaluate((end) => getComputedStyle(end, '::before').content);
     expect(drawn).toContain('2_0042');
     await expect(row(page, name).getByRole('link')).toHaveAccessibleName(name);
-    // axe does not read drawn text, so it takes the name for one without its end.
-    await checkAccessibility(page, 'label-content-name-mismatch');
+    await inspect(page, 'long-name');
   });
 });
 

@@ -62,8 +62,10 @@ export async function signIn(page: Page, who: { login: string; password: string 
   await expect(password).toBeHidden();
 }
 
+const FILE_LINK = /^<a [^>]*href="\/f\//;
+
 /** Fails if axe finds a violation of WCAG 2.2 A or AA in either theme. */
-export async function checkAccessibility(page: Page, skippedRule?: string) {
+export async function checkAccessibility(page: Page) {
   // Preloading would fetch the style sheets again, and the legacy mode saves a browser tab.
   const axe = () => new AxeBuilder({ page }).options({ preload: false }).setLegacyMode();
   await page.emulateMedia({ colorScheme: 'dark' });
@@ -72,9 +74,11 @@ export async function checkAccessibility(page: Page, skippedRule?: string) {
   await page.emulateMedia({ colorScheme: 'light' });
   const levels = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa'];
   const light = await axe().withTags(levels).analyze();
-  const violations = [...dark.violations, ...light.violations];
-  const found = violations
-    .filter(({ id }) => id !== skippedRule)
-    .flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}\n${node.failureSummary}`));
+  const found = [...dark.violations, ...light.violations].flatMap(({ id, nodes }) =>
+    nodes
+      // axe misses the end of a shortened file name, and takes the rest for another name.
+      .filter(({ html }) => id !== 'label-content-name-mismatch' || !FILE_LINK.test(html))
+      .map((node) => `${id}: ${node.html}\n${node.failureSummary}`),
+  );
   expect.soft(found, page.url()).toEqual([]);
 }
