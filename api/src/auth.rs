@@ -1,7 +1,7 @@
 //! Authentication and authorization: passwords, tokens and proofs of rights.
 //!
-//! Secrets are wrapped in [`secret::Secret`], which is redacted when printed. Everything is denied
-//! unless a rule allows it.
+//! Secrets are wrapped in [`skep_ports::secret::Secret`], which is redacted when printed.
+//! Everything is denied unless a rule allows it.
 
 pub mod attempts;
 pub mod authenticator;

@@ -4,12 +4,12 @@
 //! A request passes through these steps:
 //!
 //! 1. [`server`] accepts the connection and routes the request to a front end, such as [`rest`],
-//!    [`dav`] or [`web`].
+//!    [`dav`] or [`pages`].
 //! 2. [`app`] authenticates it, which yields an [`app::Caller`].
 //! 3. The front end asks the caller for an [`auth::rights::Authorized`] proof.
 //! 4. A use case in [`service`] consumes the proof. It queries or changes the metadata, and
 //!    transfers file contents through the node.
-//! 5. The front end renders the result or the [`error_code::Failure`].
+//! 5. The front end renders the result or the [`skep_ports::error_code::Failure`].
 //!
 //! Invariant: nothing is read or changed without a proof, and a proof comes only from a decision
 //! against a linearizable view of the system group.

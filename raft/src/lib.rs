@@ -27,7 +27,6 @@
 //! - [`log`] and [`store`]: the Raft log and the RocksDB state on disk.
 //! - [`types`], [`mod@format`] and [`wire`]: openraft's types, their encodings, and the RPCs.
 //! - [`recovery`]: the decisions for recovering a group that has lost its quorum.
-//! - [`fair_share`]: the limits on the work that one account causes, in all crates.
 //! - [`workers`]: the registry of the background workers of all crates.
 
 pub mod consensus;

@@ -10,7 +10,7 @@
 //! - A read never returns a byte that failed a checksum.
 //! - Shards of different instances are never combined. An instance is one encoding of a chunk.
 //! - Memory use stays within the budget ([`memory`]).
-//! - An instance that a record may reference is never deleted ([`owned_instances`]).
+//! - An instance that a record may reference is never deleted ([`write::owned_instances`]).
 
 mod fast_checksum;
 mod groups;

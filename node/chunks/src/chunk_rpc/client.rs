@@ -37,7 +37,7 @@ const REPAIR_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for a ping.
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A connection with another node, opened for [`super::SHARD_PROTOCOL`].
+/// A connection with another node, opened for the transfer of shards.
 pub trait ShardStream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> ShardStream for S {}
