@@ -490,12 +490,13 @@ pub(super) fn multistatus(body: Body) -> Response {
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, Instant};
+    use std::time::Duration;
 
     use roxmltree::Document;
     use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
     use super::{ListedEntry, ListingDepth, Mount, PropertySelection, PropertyWriter};
+    use crate::dav::xml::tests::thread_time;
     use crate::limits;
 
     fn selection(inner: &str) -> Result<PropertySelection, skep_ports::error_code::Failure> {
@@ -544,8 +545,9 @@ mod tests {
     fn many_unknown_properties_render_quickly() {
         let many: String = (0..limits::XML_TAGS).map(|number| format!("<D:a{number}/>")).collect();
         let question = selection(&format!("<D:prop>{many}</D:prop>")).expect("a valid propfind");
-        let started = Instant::now();
+        let before = thread_time();
         assert!(rendered(question).len() > limits::XML_TAGS);
-        assert!(started.elapsed() < Duration::from_millis(200), "{:?}", started.elapsed());
+        let used = thread_time().saturating_sub(before);
+        assert!(used < Duration::from_millis(200), "{used:?}");
     }
 }

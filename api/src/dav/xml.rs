@@ -221,14 +221,20 @@ pub(crate) fn escaped(text: &str) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::time::{Duration, Instant};
+pub(super) mod tests {
+    use std::time::Duration;
 
     use bytes::Bytes;
     use roxmltree::Document;
+    use rustix::time::{ClockId, clock_gettime};
 
     use super::{elements, read, refuse_costly, standalone};
     use crate::limits;
+
+    /// Returns the processor time that this thread has used. Waiting for a core does not count.
+    pub(in crate::dav) fn thread_time() -> Duration {
+        clock_gettime(ClockId::ThreadCPUTime).try_into().expect("it is not negative")
+    }
 
     /// Formats the names, attributes and text of an element, ignoring its prefix declarations.
     fn meaning(node: roxmltree::Node<'_, '_>) -> String {
@@ -323,15 +329,14 @@ mod tests {
                 .collect::<String>()
         );
         for body in [heavy, wide] {
-            let started = Instant::now();
-            let written = read(Bytes::from(body), |root| Ok(standalone(root).len()))
-                .await
-                .expect("it is read");
-            assert!(
-                started.elapsed() < Duration::from_millis(500),
-                "{written} bytes took {:?}",
-                started.elapsed()
-            );
+            let before = thread_time();
+            // The blocking thread belongs to this test, so all its time was spent on these bodies.
+            let (written, parsing) =
+                read(Bytes::from(body), |root| Ok((standalone(root).len(), thread_time())))
+                    .await
+                    .expect("it is read");
+            let used = parsing + thread_time().saturating_sub(before);
+            assert!(used < Duration::from_millis(500), "{written} bytes took {used:?}");
         }
     }
 }
