@@ -16,7 +16,7 @@ use crate::fault::Fault;
 use crate::instructions::{self, InstructionCheck};
 use crate::profile::Profile;
 use crate::{output, packages, rocksdb, target, tidy};
-use counts::TestCounts;
+use counts::{TestCounts, TestResults};
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
@@ -51,6 +51,7 @@ struct StepOutcome {
     title: &'static str,
     verdict: StepStatus,
     counts: TestCounts,
+    failed_names: Vec<String>,
     took: Duration,
 }
 
@@ -120,33 +121,33 @@ fn run_step(
         output::heading(step.title);
     }
     let start = Instant::now();
-    let mut counts = TestCounts::default();
+    let mut results = TestResults::default();
     let verdict = match &step.work {
         StepAction::Tidy => StepStatus::of(
             tidy::run().map_or_else(|fault| report_error(&fault), |code| code == ExitCode::SUCCESS),
         ),
         StepAction::PythonLints => client_programs::lint_scripts()?.map_or_else(
             || {
-                counts.skipped = 1;
+                results.counts.skipped = 1;
                 StepStatus::Skipped("ruff could not be installed".to_owned())
             },
             StepStatus::of,
         ),
         StepAction::Instructions => match instructions::check() {
             Ok(InstructionCheck::Compared { held, broken }) => {
-                counts = TestCounts { passed: held, failed: broken, skipped: 0 };
+                results.counts = TestCounts { passed: held, failed: broken, skipped: 0 };
                 StepStatus::of(broken == 0)
             }
             Ok(InstructionCheck::Skipped(why)) => {
-                counts.skipped = 1;
+                results.counts.skipped = 1;
                 StepStatus::Skipped(why)
             }
             Err(fault) => StepStatus::of(report_error(&fault)),
         },
-        StepAction::Page(step) => page::run(*step, options, &mut counts)
+        StepAction::Page(step) => page::run(*step, options, &mut results)
             .unwrap_or_else(|fault| StepStatus::of(report_error(&fault))),
         StepAction::Cargo(arguments) => {
-            StepStatus::of(steps::cargo(arguments, options, skipped_log, &mut counts)?)
+            StepStatus::of(steps::cargo(arguments, options, skipped_log, &mut results)?)
         }
     };
     let took = start.elapsed();
@@ -156,7 +157,8 @@ fn run_step(
         StepStatus::Failed => output::bad(&line),
         StepStatus::Skipped(why) => output::warning(&skipped_line(step.title, why)),
     }
-    Ok(StepOutcome { title: step.title, verdict, counts, took })
+    let TestResults { counts, failed_names } = results;
+    Ok(StepOutcome { title: step.title, verdict, counts, failed_names, took })
 }
 
 /// Prints an error that prevented a step from running. Returns false, since the step failed.
@@ -168,6 +170,15 @@ fn report_error(fault: &Fault) -> bool {
 /// Formats a skipped step like a skipped test.
 fn skipped_line(title: &str, why: &str) -> String {
     format!("SKIPPED: {title}: {why}")
+}
+
+/// Returns a line for each failed test of a step, or one for a step that failed without them.
+fn failed_lines(outcome: &StepOutcome) -> Vec<String> {
+    let title = outcome.title;
+    match (&outcome.verdict, outcome.failed_names.as_slice()) {
+        (StepStatus::Failed, []) => vec![format!("FAILED: {title}")],
+        (_, names) => names.iter().map(|name| format!("FAILED: {title}: {name}")).collect(),
+    }
 }
 
 /// Reads the lines that skipped tests wrote to the log.
@@ -208,6 +219,10 @@ fn summarize(outcomes: &[StepOutcome], skipped: &[String]) -> ExitCode {
             output::line(&skipped_line(outcome.title, why));
         }
     }
+    // The failures come last, so that the end of a long log names them.
+    for line in outcomes.iter().flat_map(failed_lines) {
+        output::line(&line);
+    }
     output::line(&total(outcomes, skipped.len()).to_string());
     if outcomes.iter().all(|outcome| outcome.verdict != StepStatus::Failed) {
         ExitCode::SUCCESS
@@ -237,7 +252,17 @@ mod tests {
     use super::*;
 
     fn outcome(passed: bool, counts: TestCounts) -> StepOutcome {
-        StepOutcome { title: "x", verdict: StepStatus::of(passed), counts, took: Duration::ZERO }
+        let (verdict, failed_names) = (StepStatus::of(passed), Vec::new());
+        StepOutcome { title: "x", verdict, counts, failed_names, took: Duration::ZERO }
+    }
+
+    #[test]
+    fn the_summary_names_the_failed_tests_or_else_their_step() {
+        let mut step = outcome(false, TestCounts::default());
+        assert_eq!(failed_lines(&step), ["FAILED: x"]);
+        step.failed_names = vec!["a::b".to_owned(), "c".to_owned()];
+        assert_eq!(failed_lines(&step), ["FAILED: x: a::b", "FAILED: x: c"]);
+        assert!(failed_lines(&outcome(true, TestCounts::default())).is_empty());
     }
 
     #[test]
@@ -278,6 +303,7 @@ mod tests {
             title: "x",
             verdict: StepStatus::Skipped("no valgrind".into()),
             counts: skipped,
+            failed_names: Vec::new(),
             took: Duration::ZERO,
         };
         let good = outcome(true, TestCounts { passed: 10, failed: 0, skipped: 0 });
@@ -286,6 +312,7 @@ mod tests {
             title: "x",
             verdict: StepStatus::Skipped("no valgrind".into()),
             counts: skipped,
+            failed_names: Vec::new(),
             took: Duration::ZERO,
         };
         assert_eq!(summarize(&[step], &[]), ExitCode::SUCCESS);

@@ -26,6 +26,23 @@ impl TestCounts {
     }
 }
 
+/// The counts of one step's tests, and the names of those that failed.
+#[derive(Debug, Default)]
+pub(crate) struct TestResults {
+    pub(crate) counts: TestCounts,
+    pub(crate) failed_names: Vec<String>,
+}
+
+impl TestResults {
+    /// Adds what one line of a test runner's output says.
+    pub(crate) fn read_line(&mut self, line: &str) {
+        self.counts += TestCounts::of_line(line).unwrap_or_default();
+        // A test's own output can split its line `test NAME ... FAILED`, but not this heading.
+        let name = line.trim().strip_circumfix("---- ", " stdout ----");
+        self.failed_names.extend(name.map(str::to_owned));
+    }
+}
+
 impl AddAssign for TestCounts {
     fn add_assign(&mut self, other: Self) {
         self.passed += other.passed;
@@ -60,5 +77,21 @@ mod tests {
         ] {
             assert_eq!(TestCounts::of_line(other), None, "{other}");
         }
+    }
+
+    #[test]
+    fn each_failed_test_is_named_once() {
+        let mut results = TestResults::default();
+        for line in [
+            "test dav::good ... ok\n",
+            "test dav::bad ... FAILED\n",
+            "---- dav::bad stdout ----\n",
+            "    dav::bad\n",
+            "test result: FAILED. 1 passed; 1 failed; 0 ignored; 0 measured\n",
+        ] {
+            results.read_line(line);
+        }
+        assert_eq!(results.failed_names, ["dav::bad"]);
+        assert_eq!(results.counts, TestCounts { passed: 1, failed: 1, skipped: 0 });
     }
 }

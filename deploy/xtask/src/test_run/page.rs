@@ -1,7 +1,7 @@
 //! The steps that build and test the web page. They are skipped if Node or Chromium is missing and
 //! cannot be installed.
 
-use super::counts::TestCounts;
+use super::counts::TestResults;
 use super::{StepStatus, deployment_tools, steps};
 use crate::cli::TestOptions;
 use crate::fault::Fault;
@@ -22,9 +22,9 @@ pub(crate) enum PageStep {
 pub(super) fn run(
     step: PageStep,
     options: &TestOptions,
-    counts: &mut TestCounts,
+    results: &mut TestResults,
 ) -> Result<StepStatus, Fault> {
-    let Some(npm) = Npm::find()? else { return Ok(skip("Node and npm are missing", counts)) };
+    let Some(npm) = Npm::find()? else { return Ok(skip("Node and npm are missing", results)) };
     match step {
         PageStep::Build => npm.build().map(|()| StepStatus::Passed),
         PageStep::Lint => {
@@ -34,17 +34,17 @@ pub(super) fn run(
         }
         PageStep::Browser => {
             let Some(chromium) = packages::chromium() else {
-                return Ok(skip("Chromium is missing", counts));
+                return Ok(skip("Chromium is missing", results));
             };
             let mut command = npm.command(&["run", "e2e"]);
             command.env("SKEP_CHROMIUM", chromium);
             command.env("SKEP_TOOLS_PATH", deployment_tools::search_path()?);
-            steps::count_tests(command, options, counts).map(StepStatus::of)
+            steps::count_tests(command, options, results).map(StepStatus::of)
         }
     }
 }
 
-fn skip(why: &str, counts: &mut TestCounts) -> StepStatus {
-    counts.skipped += 1;
+fn skip(why: &str, results: &mut TestResults) -> StepStatus {
+    results.counts.skipped += 1;
     StepStatus::Skipped(why.to_owned())
 }

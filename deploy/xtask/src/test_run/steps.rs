@@ -3,7 +3,7 @@
 //! Everything uses the development profile, which has debug assertions. Only the models are
 //! optimised, because they search millions of states.
 
-use super::counts::TestCounts;
+use super::counts::TestResults;
 use super::deployment_tools;
 use super::long_part::LongPart;
 use super::page::PageStep;
@@ -149,7 +149,7 @@ pub(crate) fn cargo(
     arguments: &[String],
     options: &TestOptions,
     skipped_log: &Path,
-    counts: &mut TestCounts,
+    results: &mut TestResults,
 ) -> Result<bool, Fault> {
     let mut command = target::cargo()?;
     command.args(arguments).env("SKEP_SKIPPED_LOG", skipped_log);
@@ -157,14 +157,14 @@ pub(crate) fn cargo(
     // cargo rerun build scripts.
     command.env("SKEP_TOOLS_PATH", deployment_tools::search_path()?);
     command.envs(std::env::current_exe().map(|own| ("SKEP_XTASK", own)));
-    count_tests(command, options, counts)
+    count_tests(command, options, results)
 }
 
 /// Runs a test runner, forwards its output and counts the tests in it. Returns true on success.
 pub(crate) fn count_tests(
     mut command: Command,
     options: &TestOptions,
-    counts: &mut TestCounts,
+    results: &mut TestResults,
 ) -> Result<bool, Fault> {
     let program = command.get_program().to_string_lossy().into_owned();
     command.env("SKEP_BIN", target::target_dir()?.join("debug/skep"));
@@ -185,7 +185,7 @@ pub(crate) fn count_tests(
     while lines.read_until(b'\n', &mut line).is_ok_and(|length| length > 0) {
         let text = String::from_utf8_lossy(&line);
         output::line(text.trim_end_matches(['\n', '\r']));
-        *counts += TestCounts::of_line(&text).unwrap_or_default();
+        results.read_line(&text);
         line.clear();
     }
     let status = child
