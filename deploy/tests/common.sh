@@ -44,3 +44,17 @@ refuses() {
     ! "$@" >output.log 2>&1 || fail "accepted: $*"
     grep -qF -e "$text" output.log || fail "not refused with '$text': $*"
 }
+
+# `has_page VERSION FETCH…` requires the web page and its script. VERSION is the output of
+# `skep version`, and the command FETCH prints the path that is appended to it.
+has_page() {
+    case $1 in
+    *'build: release'* | *'web: included'*) shift ;;
+    *) echo "the page is not checked, because this build does not embed it" && return ;;
+    esac
+    script=$("$@" / --location --header 'Accept: text/html' |
+        sed -n 's/.*<script type="module".* src="\([^"]*\)".*/\1/p')
+    [ -n "$script" ] || fail "the page names no script"
+    "$@" "$script" --compressed --output /dev/null --write-out '%{content_type}' |
+        grep -q javascript || fail "$script is not served"
+}

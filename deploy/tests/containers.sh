@@ -52,6 +52,12 @@ single() (
     done
     orphan=$(podman exec one sh -c 'sleep 1 >/dev/null 2>&1 & echo $!')
     await podman exec one test ! -e "/proc/$orphan"
+
+    echo "a killed container returns with its files and the page"
+    podman kill one
+    start
+    has_files
+    has_page "$(podman exec one skep version)" web
     podman stop one
 
     echo "a wrong owner gets one message, whose command is enough"

@@ -15,7 +15,8 @@ prepare() {
 
 guest() { nsenter --target "$(pgrep -o -x systemd)" --all env PATH=/usr/sbin:/usr/bin "$@"; }
 skep() { guest runuser -u skep -- env SKEP_CONFIG=/etc/skep/skep.toml skep "$@"; }
-file() { guest curl -fsS -u 'admin:a long password' http://127.0.0.1:7000/dav/common-files/f "$@"; }
+web() { path=$1 && shift && guest curl -fsS "http://127.0.0.1:7000$path" "$@"; }
+file() { web /dav/common-files/f -u 'admin:a long password' "$@"; }
 has_file() { file | cmp - debian/usr/bin/bash; }
 
 mount -t tmpfs none /run
@@ -59,6 +60,7 @@ echo "a killed node returns, and a purge keeps its data"
 guest systemctl kill --signal KILL skep
 await prints NRestarts=1 guest systemctl show -p NRestarts skep
 await has_file
+has_page "$(skep version)" web
 guest dpkg --purge skep
 refuses inactive guest systemctl is-active skep
 ls debian/etc/skep/master.key debian/var/lib/skep/node/skep-node.json
