@@ -20,7 +20,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use futures_util::future::BoxFuture;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     Actor, ContentCommand, ContentQuery, NewVerdict, PutVerdicts, ScanTarget, ScannerSettings,
     Verdict, VerdictKind, answer, command, content_command, query,
@@ -249,10 +248,8 @@ async fn judge_format(
         })?;
         if !small.blocks() {
             (VerdictKind::Unscannable, "it is an encrypted zip archive".to_owned())
-        } else if service.metadata().level() >= Level::FIVE {
-            (VerdictKind::Withheld, small.reason)
         } else {
-            (VerdictKind::Infected, small.reason)
+            (VerdictKind::Withheld, small.reason)
         }
     } else {
         return Ok(worst);
@@ -268,7 +265,6 @@ async fn scan_piece(
     piece: Range<u64>,
 ) -> Result<Verdict, Failure> {
     let ScannerSettings { address, round, .. } = settings;
-    let can_withhold = service.metadata().level() >= Level::FIVE;
     let length = piece.end - piece.start;
     let scans = service.scans();
     let key = (datasource, content, piece.start);
@@ -277,7 +273,7 @@ async fn scan_piece(
         not_scanned()
     };
     let mut is_suspect = scans.is_suspect(key);
-    let mut verdict = loop {
+    let verdict = loop {
         let _turn = if is_suspect { Some(scans.suspect_turn.acquire().await) } else { None };
         if is_silent(service, address) {
             return Err(not_scanned());
@@ -302,10 +298,6 @@ async fn scan_piece(
         }
     };
     scans.set_suspect(key, false);
-    // An older release knows only one way to block an encrypted content.
-    if verdict.blocks() && !can_withhold {
-        verdict.set_kind(VerdictKind::Infected);
-    }
     Ok(Verdict { round: *round, ..verdict })
 }
 

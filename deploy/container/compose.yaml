@@ -4,7 +4,7 @@
 name: skep
 
 x-node: &node
-  image: skep:0.4.0
+  image: skep:0.5.0
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 60s

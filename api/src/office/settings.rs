@@ -4,7 +4,6 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{ClusterCommand, OfficeSettings, cluster_command, command};
 use skep_placement::ids::GroupId;
 use skep_ports::error_code::{ErrorCode, Failure};
@@ -92,11 +91,7 @@ pub(super) fn required(caller: &Caller) -> Result<OfficeSettings, Failure> {
 
 async fn store(caller: &Caller, settings: OfficeSettings) -> Result<OfficeReport, Failure> {
     let proof = caller.administer()?;
-    let mut stored = settings.clone();
-    if caller.service().metadata().level() < Level::FIVE {
-        stored.browser_origin.clear();
-    }
-    let what = Some(cluster_command::What::PutOffice(stored));
+    let what = Some(cluster_command::What::PutOffice(settings.clone()));
     let what = command::What::Cluster(ClusterCommand { what });
     caller.service().propose(&proof, GroupId::SYSTEM, what, &caller.context().continued()).await?;
     health::set_refusal(caller.app(), None);

@@ -4,7 +4,6 @@ use std::net::Ipv6Addr;
 
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     ClusterCommand, ContentCommand, InfectedContent, ScannerSettings, answer, cluster_command,
@@ -123,10 +122,6 @@ pub(crate) async fn change(caller: &Caller, sent: ScanSettings) -> Result<ScanSe
     };
     if wanted.enabled || !wanted.address.is_empty() {
         check_address(&wanted.address)?;
-    }
-    if wanted.address.starts_with('/') && caller.service().metadata().level() < Level::FIVE {
-        let why = "Address: older nodes cannot use a socket; use HOST:PORT, or finish the upgrade";
-        return Err(Failure::new(ErrorCode::BadRequest, why));
     }
     if !(1..=limits::BYTES_MAX_HIGHEST).contains(&wanted.bytes_max) {
         let why = "MaxBytes: use at least 1 byte, and less than 2 GiB";

@@ -14,7 +14,6 @@ pub(crate) mod refused_item;
 pub(crate) mod syntax;
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::rights::Resource;
 use skep_metadata::wire::meta::v1::{
     AuditPage, AuditQuery, AuditRecord, AuditSearch, AuditSettings, IdentityCommand, Origin, Query,
@@ -100,8 +99,7 @@ impl Service {
         (after_index, after_sub): LinePosition,
         context: &RequestContext,
     ) -> Result<(AuditPage, u64), Failure> {
-        let follows_lineage = self.metadata().level() >= Level::FIVE;
-        let search = Some(AuditSearch { follows_lineage, ..search.clone() });
+        let search = Some(AuditSearch { follows_lineage: true, ..search.clone() });
         let limit = limits::AUDIT_LINES_PER_QUERY;
         let what = Some(query::What::Audit(AuditQuery { search, after_index, after_sub, limit }));
         let question = Query { what, ..Query::default() };

@@ -2,7 +2,6 @@
 //! lease, state, progress and position, so that any node can resume it.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{
@@ -197,8 +196,7 @@ impl Service {
         let label = transfer_label(kind, nodes.len());
         let mut submitted = StoredConditions::of(&context.conditions);
         submitted.keeps_version_ids = context.keeps_version_ids;
-        submitted.inherits =
-            context.save_step_at.is_some() || self.metadata().level() >= Level::FIVE;
+        submitted.inherits = true;
         let mut parameters = TransferParameters {
             nodes,
             target: target.subject().path().to_string(),

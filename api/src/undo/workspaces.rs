@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use skep_metadata::level::Level;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -170,8 +169,7 @@ impl UndoWorkspaces {
         question.scopes = roots.iter().map(|root| root.scope.clone()).collect();
         question.with_hidden = is_administrator(&self.who);
         let record = service.metadata().system_stale().shared_datasource(datasource)?;
-        question.reports_arrivals =
-            record.is_some_and(|it| it.is_spread) && service.metadata().level() >= Level::FIVE;
+        question.reports_arrivals = record.is_some_and(|it| it.is_spread);
         let question = Query { what: Some(query::What::Undo(question)), reach: None };
         let found =
             service.metadata().query(datasource.into(), question, context.deadline()).await?;

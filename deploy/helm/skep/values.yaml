@@ -1,5 +1,5 @@
 # No image is published. Build deploy/container/Containerfile and push it to your own registry.
-image: localhost/skep:0.4.0
+image: localhost/skep:0.5.0
 imagePullSecrets: []
 
 # The number of nodes. Lower it by one at a time, after `skep node remove` for the last pod.

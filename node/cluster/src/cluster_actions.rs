@@ -135,7 +135,6 @@ impl ClusterActions {
             Action::SetLeader { group, node } => request.set_leader(&group, node.as_deref()),
             Action::ReplaceVoter { group, node } => request.replace_voter(&group, &node),
             Action::PauseWorker { worker } => {
-                request.check_obeys(&worker)?;
                 settings::pause(meta::PauseWorker { worker, paused: true })
             }
             Action::ResumeWorker { worker } => {
@@ -145,10 +144,7 @@ impl ClusterActions {
                 let scrub = meta::operator_command::What::Scrub(meta::RequestScrub::default());
                 Ok(prepared(scrub, "all shards and replicas are being checked".to_owned()))
             }
-            Action::ThrottleWorker { worker, per_second } => {
-                request.check_obeys(&worker)?;
-                settings::throttle(worker, per_second)
-            }
+            Action::ThrottleWorker { worker, per_second } => settings::throttle(worker, per_second),
         }?;
         if mode == ActionMode::DryRun {
             request.check_command(action.command.clone())?;

@@ -42,11 +42,13 @@ impl Level {
     pub const FOUR: Self = Self(4);
     /// The level of release 0.4.0.
     pub const FIVE: Self = Self(5);
+    /// The level of release 0.5.0.
+    pub const SIX: Self = Self(6);
     /// The highest level that this release supports.
-    pub const NEWEST: Self = Self::FIVE;
+    pub const NEWEST: Self = Self::SIX;
     /// The lowest level at which this release serves clients. It is that of the previous release,
     /// which can therefore be upgraded node by node. An older cluster must rise first.
-    pub const OLDEST_SERVED: Self = Self::FOUR;
+    pub const OLDEST_SERVED: Self = Self::FIVE;
 
     /// Reads a group's level. It is stored as the format of the state, which older releases check.
     ///

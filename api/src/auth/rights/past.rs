@@ -4,7 +4,6 @@
 //! That costs a decision for each of them, so only uses of the past get it. The operator, who may
 //! need all of the past, never does. Visitors see none of it anyway.
 
-use skep_metadata::level::Level;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Command, Layer, Reach, command, key_command, tree_command};
@@ -22,9 +21,6 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         let who = self.who.identity();
         let is_exempt = self.is_by_operator || self.who.is_operator() || who.link;
         let Some(place) = self.subject.as_place().filter(|_| !is_exempt) else { return Ok(reach) };
-        if view.level()? < Level::FIVE {
-            return Ok(reach);
-        }
         let facts = self.who.facts();
         let mut reach = reach.unwrap_or_default();
         if reach.layers.is_empty() {

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::state::people::{parse_role, role_text};
 use skep_metadata::state::rights::DENIALS;
 use skep_placement::chunk::FileHasher;
@@ -169,7 +168,7 @@ pub(crate) async fn search_acl(request: RestRequest) -> RestResult {
         }
         found.total += usize::from(is_match);
     })?;
-    if sent.with_deleted_paths && caller.service().metadata().level() >= Level::FIVE {
+    if sent.with_deleted_paths {
         let entries = found.rows.iter().filter_map(|row| row.node.parse().ok()).collect();
         let paths = Box::pin(closed_paths(&caller, &entries)).await?.into_iter();
         let paths = paths.map(|(node, path)| DeletedPath { node: node.to_string(), path });

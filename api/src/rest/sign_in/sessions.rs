@@ -87,11 +87,8 @@ pub(crate) async fn end(Path(id): Path<String>, uri: Uri, request: RestRequest) 
 pub(crate) async fn end_others(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     if let Some(login) = other_login(&caller, &uri)? {
-        return Ok(done(if help_desk::sign_out(&caller, &login).await? {
-            "the sessions and personal tokens have ended; keys for S3 stay"
-        } else {
-            "the sessions have ended; personal tokens stay until the upgrade is finished"
-        }));
+        help_desk::sign_out(&caller, &login).await?;
+        return Ok(done("the sessions and personal tokens have ended; keys for S3 stay"));
     }
     let proof = caller.own()?;
     request.check_no_body()?;

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use ring::digest::{SHA256, digest};
 use skep_metadata::keys::Room;
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::MENTIONS_MAX;
 use skep_metadata::state::people::label_of;
 use skep_metadata::state::rights::{self, bits};
@@ -242,8 +241,6 @@ impl OpenRoom {
     /// do not know.
     fn add_mentions(&self, caller: &Caller, post: &mut PostMessage) -> Result<(), Failure> {
         let viewer = Viewer::calling(caller)?;
-        // Older releases cannot store the bounds.
-        let stores_bounds = caller.service().metadata().level() >= Level::FIVE;
         let mut free_from = 0;
         for start in mentions::starts(&post.text).take(MENTIONS_MAX) {
             if start < free_from {
@@ -260,7 +257,7 @@ impl OpenRoom {
                     continue;
                 }
                 // A mark must not confirm the login of somebody whom the author cannot see.
-                if stores_bounds && (is_contact || user.id == self.place.workspace().owner) {
+                if is_contact || user.id == self.place.workspace().owner {
                     let bounds = [start, login.end].map(|at| u32::try_from(at).unwrap_or(0));
                     post.mention_bounds.extend(bounds);
                 }

@@ -1,4 +1,4 @@
-//! Tells a datasource, from level 5, which restricted entries a command deletes and which ones the
+//! Tells a datasource which restricted entries a command deletes and which ones the
 //! steps of a batch may succeed. Only the system group knows what is restricted.
 //!
 //! Invariant: a cluster without restrictions asks nothing here.

@@ -1,10 +1,9 @@
 //! Adds to a command what its group needs to continue a file through an overwrite or a save in
-//! several steps. The group decides whether it is one. From level 5, all protocols inherit.
+//! several steps. The group decides whether it is one. All protocols inherit.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::policy::Rules;
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
@@ -42,8 +41,7 @@ impl Service {
         // This view is at least as recent as the one that authorized the request.
         let view = self.metadata().system_stale();
         let all = rights::note_restrictions(&view)?;
-        let is_restricting = (!all.namespaces.is_empty() || rights::has_restricted_entries(&view)?)
-            && self.metadata().level() >= Level::FIVE;
+        let is_restricting = !all.namespaces.is_empty() || rights::has_restricted_entries(&view)?;
         if began.is_none() && !may_overwrite && !is_restricting {
             return Ok(());
         }
@@ -178,9 +176,8 @@ pub(in crate::service) async fn locate(
 ) -> Result<Vec<LocateAnswer>, Failure> {
     // The request is older when its command is applied, but at most until its deadline.
     let age = context.save_step_at.map(|began| context.deadline().duration_since(began));
-    let may_inherit = rights::has_restricted_entries(&service.metadata().system_stale())?;
-    let inherits = may_inherit && service.metadata().level() >= Level::FIVE;
-    let age = age.or_else(|| inherits.then_some(Duration::ZERO)).filter(|_| may_inherit);
+    let inherits = rights::has_restricted_entries(&service.metadata().system_stale())?;
+    let age = inherits.then(|| age.unwrap_or(Duration::ZERO));
     let wanted = LocateManyQuery {
         paths,
         without_names: true,

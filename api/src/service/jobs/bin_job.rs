@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::JobRecord;
 use skep_ports::error_code::{ErrorCode, Failure};
 
@@ -42,10 +41,6 @@ pub(crate) async fn queue(caller: &Caller, json: &str) -> Result<JobRecord, Fail
     let wanted = parse(json)?;
     // A policy that closes the call also closes the job.
     caller.as_if("POST", "/a/tree/restore")?;
-    if caller.service().metadata().level() < Level::FIVE {
-        let why = "this job needs every node to be upgraded; use /a/tree/restore meanwhile";
-        return Err(Failure::new(ErrorCode::Unsupported, why));
-    }
     let count = wanted.nodes.len();
     if !(1..=limits::PATHS_PER_REQUEST).contains(&count) || wanted.node_ids.len() != count {
         let most = limits::PATHS_PER_REQUEST;

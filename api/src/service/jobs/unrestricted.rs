@@ -2,7 +2,6 @@
 //! results ignore all rights, so they must not reach a user.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
     Actor, Attachments, AttachmentsPage, AttachmentsQuery, Entry, EntryPath, Query, StatQuery,
@@ -63,9 +62,6 @@ impl<'a> Unrestricted<'a> {
         };
         for found in &mut page.found {
             drop_namesakes(found);
-            if self.service.metadata().level() < Level::FIVE {
-                found.stays.clear();
-            }
             for stay in found.stays.iter_mut().filter(|stay| stay.datasource == 0) {
                 stay.datasource = self.datasource.0;
             }

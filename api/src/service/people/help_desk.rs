@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use skep_metadata::level::Level;
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
@@ -88,13 +87,12 @@ pub(crate) fn check_confirmed(user: &UserRecord) -> Result<(), Failure> {
 }
 
 /// Ends all sessions of somebody else's account, and revokes its personal tokens, which a lost
-/// device may hold. Returns false if those stay, because the cluster is still being upgraded.
-pub(crate) async fn sign_out(caller: &Caller, login: &str) -> Result<bool, Failure> {
+/// device may hold.
+pub(crate) async fn sign_out(caller: &Caller, login: &str) -> Result<(), Failure> {
     let user = account_named(caller, login)?;
     let proof = assist(caller.view(), caller.who(), &user)?;
-    let revokes_tokens = caller.service().metadata().level() >= Level::FIVE;
-    let end = EndSessions { user: user.id, revokes_tokens, ..EndSessions::default() };
+    let end = EndSessions { user: user.id, revokes_tokens: true, ..EndSessions::default() };
     let what = sign_in_command::What::EndSessions(end);
     caller.service().propose_sign_in(&proof, what, caller.context()).await?;
-    Ok(revokes_tokens)
+    Ok(())
 }

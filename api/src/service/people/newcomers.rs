@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::identity_command::What;
@@ -46,7 +45,7 @@ pub(super) async fn announce(
     view: &SystemView,
     newcomers: &Newcomers,
 ) -> Result<(), Failure> {
-    let mut room = if view.level()? < Level::FIVE { 0 } else { limits::NEWCOMER_NOTICES };
+    let mut room = limits::NEWCOMER_NOTICES;
     for (team, users) in newcomers {
         for grant in view.grants_of(*team)? {
             let Some(cell) = view.workspace(record_id(&grant.workspace))? else { continue };

@@ -4,7 +4,7 @@
 //! wrong guess with the product. It is an upper bound: the product may show less.
 //!
 //! - A workspace or share gives only the contents that were current in it, so a move gives the
-//!   past no new readers. Below level 5, a workspace gives all contents of its documents.
+//!   past no new readers.
 //! - What was given stays given, except while the user is suspended or lacks that workspace.
 
 mod closed_names;
@@ -13,8 +13,6 @@ mod past;
 mod returns;
 
 use std::collections::{BTreeMap, BTreeSet};
-
-use skep_metadata::level::Level;
 
 use super::places::{Area, BANNED_NAME, Place, View};
 use super::steps::{Content, User};
@@ -102,15 +100,13 @@ pub(super) struct Oracle {
     ever_denied: BTreeSet<User>,
     /// The areas in which each content has been current, and the users denied it there.
     stays: BTreeMap<Content, BTreeMap<Area, BTreeSet<User>>>,
-    /// True below level 5.
-    moves_past: bool,
     /// These sets only grow.
     permits: BTreeMap<Content, BTreeSet<Permit>>,
 }
 
 impl Oracle {
-    pub(super) fn new(level: Level) -> Self {
-        let mut oracle = Self { moves_past: level < Level::FIVE, ..Self::default() };
+    pub(super) fn new() -> Self {
+        let mut oracle = Self::default();
         oracle.share(&View::Cell.root(User::Ana), User::Ana, vec![User::Bob, User::Eve]);
         oracle.set_access(User::Eve, View::Cell, false);
         oracle.set_access(User::Eve, View::Bucket, false);
@@ -240,12 +236,10 @@ impl Oracle {
 
     fn give_through(&mut self, id: ShareId, at: &Place, current: Content) {
         let denied = self.denied(at);
-        let mut contents = if self.moves_past { self.contents(at) } else { vec![current] };
         let owner = self.owner(id);
         let Some(view) = self.view_of(at.area, owner) else { return };
         let share = &mut self.shares[id];
         share.shown.insert(current);
-        contents.retain(|it| share.shown.contains(it) && !share.withheld.contains(it));
         let members = share.members.clone();
         if denied.contains(&owner) || share.withheld.contains(&current) {
             return;
@@ -256,7 +250,7 @@ impl Oracle {
         // No step ends the access to a later cell, or to a home.
         let view = if id == CELL { View::Cell } else { View::Home };
         for user in members.into_iter().filter(|it| !denied.contains(it)) {
-            self.permit(&contents, Reader::User(user), Access { user, view });
+            self.permit(&[current], Reader::User(user), Access { user, view });
         }
     }
 

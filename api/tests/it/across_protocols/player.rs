@@ -60,7 +60,7 @@ impl<'a> Player<'a> {
     pub(super) async fn new(world: &'a World) -> Self {
         let mut player = Self {
             world,
-            oracle: Oracle::new(world.node.metadata.level()),
+            oracle: Oracle::new(),
             retention: Retention::default(),
             snapshots: vec![Snapshot::default()],
             history_start: 0,

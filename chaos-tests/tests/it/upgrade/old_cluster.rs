@@ -116,7 +116,7 @@ async fn old_and_new_nodes_never_serve_together() {
         let mut start = Command::new("timeout");
         start.arg("60").arg(skep_binary()).args(["node", "--config", "n1/skep.toml"]);
         let refusal = output(start.current_dir(cluster.root())).unwrap_err();
-        for part in ["runs an older release", "node by node to release 0.3.0", "stop all nodes"] {
+        for part in ["runs an older release", "node by node to release 0.4.0", "stop all nodes"] {
             assert!(refusal.contains(part), "{refusal}");
         }
         assert_eq!(digest_of_first_node(&cluster), before);

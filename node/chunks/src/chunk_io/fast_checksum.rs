@@ -12,7 +12,6 @@
 
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
-use skep_metadata::level::Level;
 
 use super::ChunkIoContext;
 use super::metrics::FAST_CHECKS;
@@ -22,7 +21,7 @@ use super::metrics::FAST_CHECKS;
 /// An encrypted cluster keeps to BLAKE3: its cipher does not authenticate, and a change that
 /// preserves a CRC can be made without the key.
 pub(super) fn is_used(shared: &ChunkIoContext) -> bool {
-    !shared.is_encrypted && shared.maps.current().level >= Level::FIVE
+    !shared.is_encrypted
 }
 
 /// Returns the checksum of the concatenation of `pieces`.

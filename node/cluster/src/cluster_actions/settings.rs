@@ -1,13 +1,12 @@
 //! Changes the settings of datasources and workers.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{self as meta, operator_command::What};
 use skep_placement::ids::DatasourceId;
 use skep_ports::PreparedAction;
 use skep_ports::error_code::{ErrorCode, Failure};
 use skep_raft::workers::{WorkUnit, WorkerName};
 
-use super::{ActionRequest, conflict, prepared, size};
+use super::{ActionRequest, prepared, size};
 
 impl ActionRequest<'_> {
     pub(super) async fn set_profile(
@@ -30,10 +29,6 @@ impl ActionRequest<'_> {
     }
 
     pub(super) fn rebalance(&self) -> Result<PreparedAction, Failure> {
-        if self.view.level()? < Level::FIVE {
-            let why = "pools can be rebalanced only when the upgrade is finished";
-            return Err(conflict(why.to_owned()));
-        }
         let message = if self.view.pools()?.iter().all(|pool| pool.balanced) {
             "all pools are balanced already"
         } else {
@@ -58,22 +53,6 @@ impl ActionRequest<'_> {
         };
         let message = format!("datasource {name} is spread: {effect}");
         Ok(prepared(self.view.spread_command(datasource)?, message))
-    }
-
-    /// Refuses to restrain a worker that would continue on the nodes of the previous release.
-    pub(super) fn check_obeys(&self, worker: &str) -> Result<(), Failure> {
-        let is_new = matches!(
-            parse(worker)?,
-            WorkerName::Scanning | WorkerName::Webhooks | WorkerName::Backup
-        );
-        if is_new && self.view.level()? < Level::FIVE {
-            let why = format!(
-                "the worker {worker} obeys pauses and limits only after the upgrade; `skep \
-                 upgrade status` shows what is left"
-            );
-            return Err(Failure::new(ErrorCode::Conflict, why));
-        }
-        Ok(())
     }
 
     pub(super) fn datasource(&self, name: &str) -> Result<meta::DatasourceRecord, Failure> {

@@ -47,7 +47,7 @@ pub enum OldPeer {
 }
 
 /// The release that brought [`Level::OLDEST_SERVED`].
-const PREVIOUS_RELEASE: &str = "0.3.0";
+const PREVIOUS_RELEASE: &str = "0.4.0";
 
 /// Fails if a peer of an older release answers, and no data folder has a level that is served.
 pub async fn refuse(config: &Config) -> Result<(), OldPeer> {

@@ -19,6 +19,7 @@ static RELEASED: LazyLock<[Schema; Level::NEWEST.0 as usize - 1]> = LazyLock::ne
         include_str!("../../proto/level-2.txt"),
         include_str!("../../proto/level-3.txt"),
         include_str!("../../proto/level-4.txt"),
+        include_str!("../../proto/level-5.txt"),
     ]
     .map(Schema::parse)
 });

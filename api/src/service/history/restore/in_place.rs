@@ -2,7 +2,6 @@
 //!
 //! Invariant: a preview runs the restore's own plan and checks, and changes nothing.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::JobRecord;
 use skep_ports::error_code::{ErrorCode, Failure};
 
@@ -83,8 +82,7 @@ async fn present_place(
     at: u64,
 ) -> Result<Option<Authorized<WriteTree, Place>>, Failure> {
     let place = past.subject();
-    // An older node would ignore the former path, and restore the past of the new one.
-    if caller.service().metadata().level() < Level::FIVE || is_through_bin(place.below()) {
+    if is_through_bin(place.below()) {
         return Ok(None);
     }
     let names = place.path().names();

@@ -1,7 +1,6 @@
 //! Finds entries by id for comments and activities, which need to know how much of an entry's
 //! history the caller may see.
 
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{Entry, PastPeriods, answer, query};
 use skep_placement::ids::{DatasourceId, EntryId};
 use skep_ports::error_code::Failure;
@@ -67,9 +66,6 @@ impl ReadableEntry {
 /// without the caller's workspaces.
 async fn periods(caller: &Caller, place: &Place, entry: &Entry) -> Result<PastPeriods, Failure> {
     let service = caller.service();
-    if service.metadata().level() < Level::FIVE {
-        return Ok(PastPeriods::default());
-    }
     let what = query::What::Periods(entry.entry.clone());
     let mut found = service.query_as_cluster(place.datasource(), what.clone()).await?.what;
     if matches!(&found, Some(answer::What::Periods(it)) if !it.periods.is_empty()) {

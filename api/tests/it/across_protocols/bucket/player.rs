@@ -77,7 +77,7 @@ impl<'a> BucketPlayer<'a> {
         }
         // The rule would delete again what a restore brings back.
         self.set_rule(None).await?;
-        let homes = oracle::Oracle::new(self.world.node.metadata.level());
+        let homes = oracle::Oracle::new();
         history::check_restores(self.world, &homes, &self.snapshots, &self.retention).await
     }
 

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 use skep_api::service::paths::instant;
-use skep_metadata::level::Level;
 use skep_metadata::state::limits::HISTORY_SECONDS;
 
 use super::{Fault, Property, difference};
@@ -100,8 +99,7 @@ pub(in crate::across_protocols) async fn listed_versions(
     source: &Place,
 ) -> Vec<Listed> {
     let mut listed = Vec::new();
-    let is_kept = world.node.metadata.level() >= Level::FIVE;
-    for (at, file) in now.files.iter().filter(|(at, _)| is_kept && at.is_within(source)) {
+    for (at, file) in now.files.iter().filter(|(at, _)| at.is_within(source)) {
         for user in User::ALL.into_iter().filter(|_| file.versions.len() > 1) {
             let client = world.client(Actor { user, via: Protocol::Rest });
             let versions = version_ids(client, &file.uuid).await;

@@ -12,7 +12,7 @@ impl Oracle {
         for content in self.contents(at) {
             let stays = self.stays.entry(content).or_default();
             // A step can write a content, and at once replace it.
-            if content == current || stays.is_empty() || self.moves_past {
+            if content == current || stays.is_empty() {
                 stays.insert(at.area, denied.clone());
             }
             for (area, denied_then) in stays.clone() {

@@ -1,7 +1,5 @@
 //! The step in which a program saves a document.
 
-use skep_metadata::level::Level;
-
 use super::{Played, Player};
 use crate::across_protocols::checks::{Fault, Property, readers};
 use crate::across_protocols::oracle::Reader;
@@ -30,7 +28,7 @@ impl Player<'_> {
         if !is_seamless {
             self.retention.delete(place.area, self.oracle.contents(&place));
         }
-        if recipe == Recipe::Vim && self.has_lasting_denials() {
+        if recipe == Recipe::Vim {
             self.check_swap_file(by, at, old).await?;
         }
         let links = self.count_served(&[old]).await;
@@ -54,16 +52,12 @@ impl Player<'_> {
         self.written(by, at, new).await
     }
 
-    fn has_lasting_denials(&self) -> bool {
-        self.world.node.metadata.level() >= Level::FIVE
-    }
-
     /// Tells the oracle of the item that this step has put at a free place, and of its new folder.
     pub(super) fn inherit(&mut self, by: Actor, at: Spot) {
         let owner = if at.view == View::Cell { self.oracle.holder(User::Ana) } else { by.user };
         for spot in [Spot { name: at.name.top(), ..at }, at] {
             let place = spot.place(by.user);
-            if self.has_lasting_denials() && !self.now().ids.contains_key(&place) {
+            if !self.now().ids.contains_key(&place) {
                 self.oracle.inherit(&place, &[by.user, owner]);
             }
         }

@@ -1,15 +1,13 @@
 //! Tests which reads rely on a chunk's CRC-64, and that it lets no wrong byte through.
 
 use bytes::Bytes;
-use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_ports::{BodyError, ChunkIo, ReadRequest};
 
 use super::reading::without_hedging;
-use super::rig::{DATASOURCE, Rig, Settings, chunk_of, large, map, read_to_end};
+use super::rig::{DATASOURCE, Rig, Settings, chunk_of, large, read_to_end};
 use crate::chunk_io::fast_checksum;
 use crate::chunk_io::write::durability_check::rewrite_chunk;
-use crate::cluster_map::ClusterMap;
 
 async fn download(rig: &Rig, file: &[meta::StoredChunk]) -> Result<Bytes, BodyError> {
     let placed = |stored: &meta::StoredChunk| meta::PlacedChunk {
@@ -97,13 +95,4 @@ async fn an_encrypted_cluster_keeps_to_the_hash() {
     // The backup of a plain cluster can be restored into an encrypted one.
     let restored = meta::StoredChunk { crc64: Some(fast_checksum::of(&[large()])), ..stored };
     assert!(download(&rig, &[with_wrong_hash(restored)]).await.is_err());
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_checksum_is_sent_below_level_five() {
-    let rig = Rig::new(&without_hedging());
-    rig.maps.publish(ClusterMap { level: Level::FOUR, ..map(&without_hedging(), 2, 1, None) });
-    let file = rig.store(&large()).await;
-    assert_eq!(file[0].crc64, None);
-    assert!(download(&rig, &file).await.unwrap() == large());
 }

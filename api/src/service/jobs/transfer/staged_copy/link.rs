@@ -3,7 +3,6 @@
 //!
 //! An *owner* of a job is a node that holds or once held the job's lease.
 
-use skep_metadata::level::Level;
 use skep_metadata::state::lineage;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -85,8 +84,7 @@ impl StagedCopy<'_> {
         self.running.save().await?;
         let mut moved = self.endpoints.move_to_target(self.running, self.built_path(&[]), root);
         // The heir reads the past that these files had in the leaver's home.
-        moved.keeps_past = self.endpoints.home_move.is_some_and(|it| !it.is_spreading())
-            && self.running.service().metadata().level() >= Level::FIVE;
+        moved.keeps_past = self.endpoints.home_move.is_some_and(|it| !it.is_spreading());
         if seen.is_some() {
             moved.target_condition = self.endpoints.in_same_folder(seen.clone());
         }
