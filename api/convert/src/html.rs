@@ -1,12 +1,17 @@
 //! Extracts the text that a browser shows of an HTML page.
 //!
-//! `html2text` parses the page. Its layout is not used, because that leaves out titles, captions
-//! and the footers of tables, and joins the words of neighbouring sections.
+//! Invariant: the time is linear in the page's length. So no tree is built, because a parser
+//! searches its open elements at each tag, and attributes are not compared with each other.
+//!
+//! Source: the HTML Standard, section 13.2.5, which `html5gum` implements.
 
-use html2text::{Element, Handle, config};
+use std::ops::ControlFlow;
 
-use crate::limits::{ENCODING_SAMPLE_BYTES, HTML_TAGS_MAX};
-use crate::text::{CUT_MARK, decode_labelled};
+use html5gum::emitters::callback::{CallbackEmitter, CallbackEvent};
+use html5gum::{Span, State, Tokenizer};
+
+use crate::limits::{ENCODING_SAMPLE_BYTES, TEXT_BYTES_MAX};
+use crate::text::decode_labelled;
 
 /// The elements that may lie in the middle of a word. All others separate words.
 const INLINE: [&str; 29] = [
@@ -32,78 +37,132 @@ pub(super) fn decode(bytes: &[u8], label: Option<&str>) -> String {
     decode_labelled(bytes, label.or_else(|| own.filter(|own| !own.starts_with("utf-16"))))
 }
 
-pub(super) fn text(page: &str) -> Option<String> {
-    let end = page.match_indices('<').nth(HTML_TAGS_MAX).map_or(page.len(), |(end, _)| end);
-    let tree = config::plain().parse_html(with_closing_tags(&page[..end]).as_bytes()).ok()?;
-    let mut text = String::new();
-    // `None` stands for the end of an element that separates words.
-    let mut waiting = vec![Some(Handle::clone(&tree.document))];
-    while let Some(next) = waiting.pop() {
-        let Some(node) = next else {
-            push_spaced(" ", &mut text);
-            continue;
-        };
-        match node.element_name().as_deref() {
-            Some(name) if UNSHOWN.contains(&name) => continue,
-            // The links of a menu often have nothing between them.
-            Some("a") => push_spaced(" ", &mut text),
-            Some(name) if INLINE.contains(&name) => {}
-            Some(_) => {
-                push_spaced(&format!(" {} ", label_of(&node).unwrap_or_default()), &mut text);
-                waiting.push(None);
+/// Returns the text of a page. It stops once that is longer than [`TEXT_BYTES_MAX`].
+pub(super) fn text(page: &str) -> String {
+    let mut reader = PageReader::default();
+    let emitter = CallbackEmitter::new(|event: CallbackEvent<'_>, _: Span<()>| {
+        let state = reader.read(event);
+        if reader.text.len() > TEXT_BYTES_MAX {
+            return Some(ControlFlow::Break(()));
+        }
+        state.map(ControlFlow::Continue)
+    });
+    let mut tokenizer = Tokenizer::new_with_emitter(page, emitter);
+    while let Some(Ok(ControlFlow::Continue(state))) = tokenizer.next() {
+        tokenizer.set_state(state);
+    }
+    drop(tokenizer);
+    reader.text
+}
+
+/// Collects the text from the events of the tokenizer.
+#[derive(Default)]
+struct PageReader {
+    text: String,
+    tag: StartTag,
+    /// True within one of the [`UNSHOWN`] elements, in which the next tag is its end.
+    is_unshown: bool,
+    /// The number of open templates, whose content is not shown either.
+    templates: usize,
+}
+
+/// The latest start tag, with the attributes that can give it a text.
+#[derive(Default)]
+struct StartTag {
+    name: String,
+    /// The name of the attribute whose value comes next.
+    attribute: Vec<u8>,
+    alt: String,
+    value: String,
+    kind: String,
+}
+
+impl PageReader {
+    /// Returns the state in which the tokenizer must go on, if what follows is no markup.
+    fn read(&mut self, event: CallbackEvent<'_>) -> Option<State> {
+        match event {
+            CallbackEvent::OpenStartTag { name } => {
+                let name = String::from_utf8_lossy(name).into_owned();
+                self.tag = StartTag { name, ..StartTag::default() };
             }
-            None => push_spaced(&content_of(&node).unwrap_or_default(), &mut text),
+            CallbackEvent::AttributeName { name } => name.clone_into(&mut self.tag.attribute),
+            CallbackEvent::AttributeValue { value } => self.tag.set(value),
+            CallbackEvent::CloseStartTag { self_closing } => {
+                self.show_start();
+                // Otherwise XHTML's `<script/>` would swallow the rest of the page.
+                return if self_closing { None } else { self.enter() };
+            }
+            CallbackEvent::EndTag { name } => self.leave(&String::from_utf8_lossy(name)),
+            CallbackEvent::String { value } => self.show(&String::from_utf8_lossy(value)),
+            _ => {}
         }
-        waiting.extend(node.children.borrow().iter().rev().cloned().map(Some));
+        None
     }
-    text.extend((end < page.len()).then_some(CUT_MARK));
-    Some(text)
-}
 
-/// Closes elements like XHTML's `<script/>`, which would otherwise swallow the rest of the page.
-fn with_closing_tags(page: &str) -> String {
-    let mut closed = String::with_capacity(page.len());
-    for piece in page.split_inclusive('>') {
-        closed.push_str(piece);
-        if let Some((_, tag)) = piece.strip_suffix("/>").and_then(|open| open.rsplit_once('<'))
-            && let Some(name) = tag.split_whitespace().next()
-            && (UNSHOWN.contains(&name) || matches!(name, "title" | "textarea"))
-        {
-            closed.extend(["</", name, ">"]);
+    fn show_start(&mut self) {
+        // The links of a menu often have nothing between them.
+        if self.tag.name == "a" || !INLINE.contains(&self.tag.name.as_str()) {
+            self.show(&[" ", self.tag.label(), " "].concat());
         }
     }
-    closed
+
+    fn enter(&mut self) -> Option<State> {
+        let name = self.tag.name.as_str();
+        self.is_unshown = UNSHOWN.contains(&name);
+        self.templates += usize::from(name == "template");
+        match name {
+            "script" => Some(State::ScriptData),
+            "title" | "textarea" => Some(State::RcData),
+            "plaintext" => Some(State::PlainText),
+            _ => (self.is_unshown || name == "xmp").then_some(State::RawText),
+        }
+    }
+
+    fn leave(&mut self, name: &str) {
+        self.is_unshown = false;
+        self.templates = self.templates.saturating_sub(usize::from(name == "template"));
+        if !INLINE.contains(&name) {
+            self.show(" ");
+        }
+    }
+
+    fn show(&mut self, more: &str) {
+        if !self.is_unshown && self.templates == 0 {
+            push_spaced(more, &mut self.text);
+        }
+    }
 }
 
-/// Returns the text that stands for a picture, or that a form's field shows.
-fn label_of(node: &Handle) -> Option<String> {
-    let Element { name, attrs, .. } = &node.data else { return None };
-    let attribute = |wanted: &str| {
-        let all = attrs.borrow();
-        all.iter().find(|one| &*one.name.local == wanted).map(|one| one.value.to_string())
-    };
-    if &*name.local != "input" {
-        return attribute("alt");
+impl StartTag {
+    fn set(&mut self, value: &[u8]) {
+        let kept = match self.attribute.as_slice() {
+            b"alt" => &mut self.alt,
+            b"value" => &mut self.value,
+            b"type" => &mut self.kind,
+            _ => return,
+        };
+        if kept.is_empty() {
+            kept.push_str(&String::from_utf8_lossy(value));
+        }
     }
-    let kind = attribute("type").unwrap_or_default().to_ascii_lowercase();
-    attribute("value").filter(|_| !matches!(&*kind, "hidden" | "password" | "checkbox" | "radio"))
-}
 
-/// Returns the characters of a text node, which the library hands out only as markup.
-fn content_of(node: &Handle) -> Option<String> {
-    if matches!(node.data, html2text::Document) {
-        return None;
+    /// Returns the text that stands for a picture, or that a form's field shows.
+    fn label(&self) -> &str {
+        if self.name != "input" {
+            return &self.alt;
+        }
+        let unshown = ["hidden", "password", "checkbox", "radio"];
+        if unshown.iter().any(|kind| self.kind.eq_ignore_ascii_case(kind)) {
+            ""
+        } else {
+            &self.value
+        }
     }
-    let mut markup = Vec::new();
-    node.serialize(&mut markup).ok()?;
-    let markup = String::from_utf8(markup).ok().filter(|markup| !markup.starts_with('<'))?;
-    let escapes = [("&nbsp;", " "), ("&lt;", "<"), ("&gt;", ">"), ("&amp;", "&")];
-    Some(escapes.iter().fold(markup, |text, (escape, sign)| text.replace(*escape, sign)))
 }
 
 /// Appends a text with one space for each run of white space.
 fn push_spaced(more: &str, text: &mut String) {
-    for letter in more.chars() {
+    for letter in more.chars().filter(|letter| *letter != '\0') {
         if !letter.is_whitespace() {
             text.push(letter);
         } else if !text.is_empty() && !text.ends_with(' ') {

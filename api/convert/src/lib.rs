@@ -49,7 +49,7 @@ impl Conversion {
             }
             Self::OfficeText => office::text(&source),
             Self::PdfText => pdf::text(source),
-            Self::HtmlText => html::text(&html::decode(&source, None)),
+            Self::HtmlText => Some(html::text(&html::decode(&source, None))),
             Self::MailText => Some(mail::text(&source)),
             Self::MailboxText => Some(mail::mailbox_text(&source)),
             Self::Thumbnail(pixels) => {

@@ -9,9 +9,6 @@ pub const ENCODING_SAMPLE_BYTES: usize = 64 << 10;
 /// The amount of an office document's markup that is unpacked.
 pub(crate) const OFFICE_MARKUP_BYTES_MAX: u64 = 32 << 20;
 
-/// The number of a page's tags that are parsed. Each can take 400 bytes of memory.
-pub(crate) const HTML_TAGS_MAX: usize = 500_000;
-
 /// The number of times that the bytes of an office document may be read while it is unpacked.
 pub(crate) const OFFICE_PASSES_MAX: usize = 5;
 

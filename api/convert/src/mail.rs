@@ -110,7 +110,7 @@ fn attached_text(part: &MessagePart<'_>, depth: usize) -> Option<String> {
     let (PartKind::Binary | PartKind::InlineBinary) = part.kind() else { return None };
     match part.attachment_name()?.rsplit_once('.')?.1.to_ascii_lowercase().as_str() {
         "txt" | "md" | "csv" | "log" => Some(decode_labelled(&part.decoded(), None)),
-        "html" | "htm" => html::text(&html::decode(&part.decoded(), None)),
+        "html" | "htm" => Some(html::text(&html::decode(&part.decoded(), None))),
         "eml" if depth < ATTACHED_DEPTH_MAX => Some(text_at(&part.decoded(), false, depth + 1)),
         _ => None,
     }
@@ -135,7 +135,7 @@ fn body_text<'a>(part: &MessagePart<'a>, is_recoded: bool) -> Option<Cow<'a, str
         let decode = if is_html { html::decode } else { decode_labelled };
         text = decode(&salvage(part), label).into();
     }
-    if is_html { html::text(&text).map(Cow::Owned) } else { Some(text) }
+    Some(if is_html { html::text(&text).into() } else { text })
 }
 
 fn is_unopened(part: &MessagePart<'_>) -> bool {

@@ -72,6 +72,34 @@ fn a_page_yields_its_visible_text_in_any_encoding() {
 }
 
 #[test]
+fn only_shown_elements_yield_text() {
+    for (page, shown) in [
+        ("a<script>if (b<c) d('</p><p>unshown')</script>e", "a e"),
+        ("a<script><!--<script></script>unshown--></SCRIPT >e", "a e"),
+        ("<svg><style>unshown</style><title>a</title><text>b", "a b"),
+        ("a<noframes><p>unshown</noframes><iframe><p>unshown</iframe>e", "a e"),
+        ("<template><template>unshown</template><img alt=unshown></template>e", "e"),
+        ("<textarea><b>&lt;</textarea><xmp><b>&lt;</xmp>", "<b>< <b>&lt;"),
+        ("<noscript><p>a</noscript><title/><p>b</p alt=unshown>", "a b"),
+        ("&#228;&#xE4;&auml&notit; &nbsp;a\0b <img ALT='&euro;' alt=unshown>", "äää¬it; ab €"),
+        ("a<input value=unshown TYPE=Password><style>unshown", "a"),
+    ] {
+        assert_eq!(text(Conversion::HtmlText, page), shown, "{page}");
+    }
+}
+
+/// A parser that builds a tree, or that compares attributes, needs minutes for these.
+#[test]
+fn unclosed_and_nested_elements_are_read_to_the_end() {
+    let attributes: String = (0..100_000).map(|number| format!(" a{number}")).collect();
+    for middle in ["<div>".repeat(100_000), "<b><p></i>".repeat(30_000), format!("<p{attributes}>")]
+    {
+        let page = format!("<h1>first</h1>{middle}last");
+        assert_eq!(text(Conversion::HtmlText, page), "first last");
+    }
+}
+
+#[test]
 fn a_mail_yields_its_people_texts_and_the_names_of_its_attachments() {
     let shown = "Jürgen jay@example.org Team Ana ana@example.org Grüße Die Überweisung ist da \
                  Ankündigung.pdf Honig\u{ad}glas Forwarded inner words";
