@@ -144,7 +144,7 @@ pub enum RemovedNode {
 }
 
 impl RemovedNode {
-    /// Decodes a refusal. Release 0.3.0 marks it only by its code and by [`REMOVED`].
+    /// Decodes a refusal, which is marked by its code and by [`REMOVED`].
     #[must_use]
     pub fn of(status: &tonic::Status) -> Option<Self> {
         match (status.code(), status.message().rsplit_once(REMOVED)?) {

@@ -9,8 +9,8 @@ use utoipa::ToSchema;
 
 use super::WarningKind;
 
-/// A warning. It is sent as its sentence, which is all that release 0.3.0 reads. The kinds travel
-/// in a list of their own, in the same order.
+/// A warning. It is sent as its sentence, and the kinds travel in a list of their own, in the same
+/// order.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(transparent)]
 pub struct Warning {

@@ -17,7 +17,7 @@ use super::rolling::{Load, restart};
 use super::{LIMIT, command, edit, json, output, skep, succeeds};
 use crate::backup::settled;
 
-/// The zone of each node. The previous release can put two of a chunk's three shards into `east`.
+/// The zone of each node.
 const ZONES: [&str; 4] = ["east", "west", "north", "east"];
 const FILES_PER_STAGE: usize = 12;
 

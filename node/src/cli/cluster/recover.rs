@@ -9,6 +9,7 @@ use skep_cluster::admin_wire::{RecoverGroupRequest, SurveyGroupReply, SurveyGrou
 use crate::cli::client::{Admin, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::output;
+use crate::cli::rest::items;
 
 /// The timeout for recovery, which applies a replica's whole log and copies its state.
 const CALL_TIMEOUT: Duration = Duration::from_secs(360);
@@ -71,10 +72,7 @@ pub(crate) fn run(arguments: &RecoverArguments) -> Result<(), CliError> {
         if arguments.all {
             // The recovered system group may know more datasources than this node did before.
             let (system, _) = survey(&admin, SYSTEM).await?;
-            let names = system["datasources"].as_array().ok_or_else(|| {
-                CliError::failed("this node runs an older release; name each group with --group")
-            })?;
-            for name in names.iter().filter_map(Value::as_str) {
+            for name in items(&system["datasources"]).iter().filter_map(Value::as_str) {
                 last = recover(arguments, &admin, name).await?.or(last);
             }
         }

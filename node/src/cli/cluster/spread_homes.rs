@@ -143,8 +143,8 @@ fn settled_plan(
         "Login": arguments.user.as_deref().unwrap_or_default(),
         "Again": arguments.again,
         "Skip": skip,
+        "Force": arguments.force,
     });
-    let request = with_force(request, arguments);
     for waited in 0..PARTS_WAIT_SECONDS {
         let target = arguments.target.waiting(PLAN_PATIENCE);
         let plan = target.call("POST /a/skep/spread/plan", &request)?;
@@ -175,14 +175,6 @@ fn print_plan(target: &RestTarget, plan: &Value) {
     }
 }
 
-/// Sends the field only if it is set, because a node of the previous release refuses it.
-fn with_force(mut request: Value, arguments: &SpreadHomesArguments) -> Value {
-    if arguments.force {
-        request["Force"] = true.into();
-    }
-    request
-}
-
 fn skipped_in(plan: &Value) -> impl Iterator<Item = (String, Value)> {
     items(&plan["Skipped"]).iter().map(|home| (text(&home["Login"]), home.clone()))
 }
@@ -210,9 +202,13 @@ fn move_home(
     let target = &arguments.target;
     let bar = output::permille_bar();
     bar.set_message(title.to_owned());
-    let request = json!({"Login": planned["Login"], "To": planned["To"], "Job": ""});
-    let mut request = with_force(request, arguments);
-    request["CloseFirst"] = arguments.close_first.into();
+    let mut request = json!({
+        "Login": planned["Login"],
+        "To": planned["To"],
+        "Job": "",
+        "Force": arguments.force,
+        "CloseFirst": arguments.close_first,
+    });
     let result = loop {
         match target.call("POST /a/skep/spread/move", &request) {
             Ok(state) if state["Job"] == "" => break Ok(()),

@@ -65,11 +65,8 @@ fn screen_rows(lines: &[String]) -> usize {
 
 pub(super) fn room(status: &Value) -> String {
     let Some(usable) = status["usable_bytes"].as_u64().map(output::bytes) else {
-        let why = match status.get("usable_bytes") {
-            Some(_null) => "too few devices work, or they have not reported their sizes yet",
-            None => "the node runs an older release",
-        };
-        return format!("room: unknown; {why}");
+        return "room: unknown; too few devices work, or they have not reported their sizes yet"
+            .to_owned();
     };
     let room = StatusRow(&status["room"]);
     let limit = room.0["limited_by"].as_str().map(|names| format!("; limited by {names}"));
@@ -146,8 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_status_without_room_blames_the_release() {
-        assert!(room(&json!({})).contains("older release"));
+    fn an_unknown_room_has_its_reason() {
         assert!(room(&json!({"usable_bytes": null})).contains("too few devices"));
     }
 

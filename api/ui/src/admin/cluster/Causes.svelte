@@ -4,13 +4,13 @@
   import { t } from '../../language/language';
   import Fold from '../../ui/Fold.svelte';
   import Icon from '../../ui/Icon.svelte';
-  import { causesOf, type Overview } from './cluster';
+  import type { Overview } from './cluster';
   import ServerText from './ServerText.svelte';
 
   const NAMED_MAX = 3;
   let { overview }: { overview: Overview } = $props();
   const causes = $derived(
-    causesOf(overview).map((cause) =>
+    overview.causes.map((cause) =>
       cause.kind === 'one_copy' ? { ...cause, warnings: cause.warnings.map(namePool) } : cause,
     ),
   );

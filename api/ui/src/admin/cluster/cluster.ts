@@ -25,10 +25,6 @@ export const followCluster = () =>
     resource((signal) => get<Overview>('/a/skep/cluster', { signal }), { everyMs: REFRESH_MS }),
   );
 
-/** During an upgrade, the answer may come from a node that does not group its warnings. */
-export const causesOf = ({ causes, status }: Overview): Overview['causes'] =>
-  causes ?? status.warnings.map((warning) => ({ kind: 'unknown', warnings: [warning] }));
-
 export const pathOf = (change: Change) =>
   'action' in change ? ACTIONS_PATH : '/a/skep/cluster/replace-node';
 export const callOf = (change: Change): Call => ['POST', pathOf(change), change];

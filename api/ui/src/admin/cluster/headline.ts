@@ -2,22 +2,13 @@
 
 import { formatList, plural } from '../../core/format';
 import { t } from '../../language/language';
-import {
-  causesOf,
-  isLeaving,
-  nameOf,
-  offlineSince,
-  queuedOf,
-  stateOf,
-  type Overview,
-} from './cluster';
+import { isLeaving, nameOf, offlineSince, queuedOf, stateOf, type Overview } from './cluster';
 
 export function headlineOf(overview: Overview): {
   tone: 'good' | 'warn' | 'bad';
   title: string;
 } {
-  const { status, time } = overview;
-  const causes = causesOf(overview);
+  const { causes, status, time } = overview;
   const offline = status.nodes.filter((node) => !node.alive);
   const troubled = status.devices.filter(
     (device) => device.state !== 'active' && !isLeaving(device),

@@ -49,7 +49,6 @@
         bind:value={organisation.Name}
       />
       <LogoField bind:value={organisation.Logo} />
-      <!-- The server sends no links until an upgrade is finished. -->
       {#if organisation.Links}
         <FaceFields
           bind:accent={() => organisation.Accent ?? '', (accent) => (organisation.Accent = accent)}
