@@ -48,7 +48,7 @@ pub(super) fn page(
             bytes += found.stays.iter().map(Message::encoded_len).sum::<usize>();
             let record = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
             found.shares_ended_at = record.shares_ended_at;
-            found.places_elsewhere = u32::try_from(record.earlier_places.len()).unwrap_or(0);
+            found.places_elsewhere = u32::try_from(record.places().earlier().len()).unwrap_or(0);
             page.found.push(found);
         }
         if bytes >= limits::ATTACHMENTS_PAGE_BYTES {

@@ -41,7 +41,7 @@ pub(super) fn find(
             let entry: EntryId = read::stored_id(&member.entry, "an entry id")?;
             if seen.insert(entry) {
                 let record = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
-                found.extend(record.recycled_from);
+                found.extend_from_slice(record.places().origin().folders);
                 folders.extend((member.kind() == EntryKind::Folder).then_some(entry));
             }
             for id in found.iter().chain([&member.entry]) {

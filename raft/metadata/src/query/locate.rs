@@ -81,7 +81,7 @@ pub(super) fn namesake(sight: &Sight<'_>, entry: &[u8]) -> Result<Found, StateEr
         let Some(record) = read::get(sight.state, &ByIdKey { entry })? else {
             return Ok(absent(0));
         };
-        if let Some(former) = record.recycled_as.strip_prefix('/') {
+        if let Some(former) = record.places().origin().path.strip_prefix('/') {
             names.extend(former.rsplit('/').map(str::to_owned));
             break;
         }
@@ -110,6 +110,7 @@ fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnsw
     }
     names.extend(located.place.as_ref().map(|(_, name)| name.clone()));
     let record = read::get(sight.state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
+    let origin = record.places().origin().folders;
     Ok(Some(LocateAnswer {
         save_partner: bytes::Bytes::new(),
         predecessor: bytes::Bytes::new(),
@@ -118,8 +119,8 @@ fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnsw
         shares_ended_at: record.shares_ended_at,
         has_only_bin_name: bin_role::has_bin_name(&names) && !is_in_bin && !record.is_bin(),
         recycled_at: record.recycled_at,
+        recycled_from: origin.iter().filter(|id| !id.is_empty()).cloned().collect(),
         deleted_by: record.deleted_by,
-        recycled_from: record.recycled_from.into_iter().filter(|id| !id.is_empty()).collect(),
         names,
         ancestors: located.chain.iter().map(|folder| folder.0.to_vec().into()).collect(),
         entry: Some(sight.present(entry::show(sight.state, &located, false)?, &trail)),

@@ -7,6 +7,8 @@ pub(crate) mod feed;
 pub(crate) mod hidden_version;
 pub(crate) mod history;
 pub(crate) mod last_place;
+mod places;
+pub(crate) mod rule;
 pub(crate) mod stays;
 pub(crate) mod version_number;
 pub(crate) mod version_window;

@@ -9,12 +9,12 @@ use skep_placement::ids::{ContentId, EntryId};
 use crate::command::files::copy_entry::derive;
 use crate::command::files::{note, put_file};
 use crate::keys::{CurrentKey, Descending, EntryMetaKey, TrailingName, VersionByIdKey, VersionKey};
-use crate::level::Level;
 use crate::state::access::reach;
 use crate::state::contents::content;
 use crate::state::files::lock;
 use crate::state::files::path::{self, Located};
 use crate::state::files::tree::Target;
+use crate::state::past::rule::PastRule;
 use crate::state::past::version_number;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
@@ -153,7 +153,7 @@ pub(crate) fn add_as_version(
     target: &Target,
     existing: &Located,
 ) -> Result<Located, Stop> {
-    let is_level_1 = transaction.level() < Level::TWO;
+    let is_level_1 = !transaction.follows(PastRule::OVERWRITES_ADD_VERSIONS);
     if source.is_folder()
         || existing.is_folder()
         || (is_level_1 && !source.is_within(EntryId::ROOT))

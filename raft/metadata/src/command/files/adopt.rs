@@ -11,9 +11,7 @@ use crate::keys::{
     Descending, DownloadCountKey, MessageByIdKey, MessageKey, NoteUserKey, ParticipantKey, Room,
     RoomKey, TerminatedName, TrailingName, UserNoteKey, VersionKey, WatchKey,
 };
-use crate::state::access::reach::former_places;
 use crate::state::files::{closed_name, path, tree};
-use crate::state::past::stays;
 use crate::state::rejection::{Stop, id, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
@@ -52,11 +50,7 @@ pub(crate) fn places(
     carried: &[Stay],
 ) -> Result<(), StateError> {
     let (key, mut record) = tree::by_id(transaction, entry)?;
-    record.earlier_places = former_places::bounded(places.to_vec());
-    for place in &mut record.earlier_places {
-        place.left_at = place.left_at.min(transaction.stamp());
-    }
-    stays::adopt(&mut record, carried, transaction.stamp())?;
+    record.places_mut().adopt(places, carried, transaction.stamp())?;
     transaction.put(&key, &record);
     Ok(())
 }

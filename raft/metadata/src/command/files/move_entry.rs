@@ -8,7 +8,6 @@ use super::{note, overwrite, save};
 use crate::command::access::replacement::{self, Replacement};
 use crate::command::past::recycle::{self, Bin};
 use crate::keys::{EntryMetaKey, TrailingName};
-use crate::level::Level;
 use crate::state::access::reach::origin::{self, BinOrigin};
 use crate::state::access::{reach, root};
 use crate::state::files::path::{self, Located};
@@ -17,7 +16,7 @@ use crate::state::files::{closed_name, entry, lock, precondition};
 use crate::state::limits;
 use crate::state::past::bin_role;
 use crate::state::past::feed::{self, TreeChange};
-use crate::state::past::stays::{self, Itinerary};
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -129,7 +128,7 @@ fn check_bin_role(
         return Ok(());
     }
     bin_role::check_movable(state, source)?;
-    if transaction.level() >= Level::TWO && !command.restore && !command.keeps_past {
+    if transaction.follows(PastRule::BINS_ARE_GUARDED) && !command.restore && !command.keeps_past {
         check_way_into_bin(transaction, source, &target.folder)?;
     }
     bin_role::check_name(transaction, &target.name)
@@ -226,7 +225,7 @@ fn remove_saved(
     {
         return Ok(());
     }
-    let with_path = bin.as_ref().filter(|_| transaction.level() >= Level::TWO);
+    let with_path = bin.as_ref().filter(|_| transaction.follows(PastRule::OVERWRITES_ADD_VERSIONS));
     let note =
         with_path.map(|bin| overwrite::original_path(transaction, source, bin)).transpose()?;
     replace(transaction, source, bin, &note.unwrap_or_default()).map(|_path| ())
@@ -258,12 +257,7 @@ fn relink(
     }
     if command.keeps_past {
         let (key, mut record) = tree::by_id(transaction, moved.entry)?;
-        record.former_places.retain(|place| place.left_at != transaction.stamp());
-        if transaction.level() >= Level::FIVE {
-            stays::forget(&mut record, transaction.stamp()..=transaction.stamp())?;
-            let place = Itinerary::of(transaction.state(), moved.entry)?.present;
-            record.handed_to = Some(Box::new(place));
-        }
+        record.places_mut().hand_over(transaction, moved.entry)?;
         transaction.put(&key, &record);
     }
     Ok(moved)
@@ -299,7 +293,7 @@ pub(crate) fn replace(
 ) -> Result<String, Stop> {
     text(note, "restore location note", limits::NOTE_BYTES_MAX)?;
     root::check_removal(transaction, existing)?;
-    if transaction.level() >= Level::TWO {
+    if transaction.follows(PastRule::BINS_ARE_GUARDED) {
         recycle::check_replaceable(transaction, existing, bin.as_ref())?;
     }
     let Some(bin) = bin else {

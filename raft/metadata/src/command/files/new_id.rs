@@ -10,7 +10,6 @@ use skep_placement::ids::{ContentId, EntryId};
 use super::copy_entry::derive;
 use super::{adopt, note, put_file};
 use crate::keys::{ByIdKey, ClosedNameKey, CurrentKey, VersionByIdKey, VersionKey};
-use crate::level::Level;
 use crate::state::access::reach::{self, former_places, origin};
 use crate::state::access::root;
 use crate::state::buckets::versioned_guard;
@@ -19,7 +18,8 @@ use crate::state::files::path::{self, Located};
 use crate::state::files::tree::{self, Target};
 use crate::state::files::{closed_name, lock};
 use crate::state::past::bin_role;
-use crate::state::past::stays::{self, Itinerary};
+use crate::state::past::rule::PastRule;
+use crate::state::past::stays::Itinerary;
 use crate::state::rejection::{Stop, id, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read};
@@ -139,7 +139,7 @@ fn move_folder(
         transaction.check_size()?;
     }
     note::copy(transaction, source.entry, entry)?;
-    if transaction.level() >= Level::FIVE {
+    if transaction.follows(PastRule::DELETIONS_CLOSE_NAMES) {
         let state = transaction.state();
         let closed = read::rows::<ClosedNameKey>(state, &[&source.entry], Direction::Forward);
         for (key, record) in closed.collect::<Result<Vec<_>, StateError>>()? {
@@ -174,10 +174,7 @@ fn move_file(
         content::share(transaction, ContentId(version.content))?;
     }
     let places = former_places::for_successor(transaction.state(), source, transaction.stamp())?;
-    let mut stays = Vec::new();
-    if transaction.level() >= Level::FIVE {
-        stays = Itinerary::of(transaction.state(), source.entry)?.leaving_at(transaction.stamp());
-    }
+    let stays = Itinerary::ending(transaction, source.entry)?;
     tree::discard_duplicate(transaction, source, Change::Replaced)?;
     let mut current = VersionRecord { mtime: source.current.mtime, ..current.clone() };
     let before = current.number.saturating_sub(1);
@@ -186,9 +183,9 @@ fn move_file(
         let id = read::stored_id(&version.version, "a version id")?;
         put_file::store_version(transaction, &VersionByIdKey { entry, version: id }, version)?;
     }
-    let (key, record) = tree::by_id(transaction, entry)?;
-    let earlier_places = former_places::bounded(places);
-    transaction.put(&key, &ByIdRecord { earlier_places, stays: stays::encoded(&stays), ..record });
+    let (key, mut record) = tree::by_id(transaction, entry)?;
+    record.places_mut().take_over(places, &stays);
+    transaction.put(&key, &record);
     note::copy(transaction, source.entry, entry)?;
     // The source stays in the history, where the same restrictions must protect its content.
     origin::add(transaction, source, &file)?;

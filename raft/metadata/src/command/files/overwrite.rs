@@ -10,12 +10,12 @@ use super::{level1, note, put_file};
 use crate::command::access::replacement::{self, Replacement};
 use crate::command::past::recycle::{self, Bin};
 use crate::keys::{Descending, VersionKey};
-use crate::level::Level;
 use crate::state::access::reach::origin::BinOrigin;
 use crate::state::contents::content;
 use crate::state::files::path::{self, Located};
 use crate::state::files::tree::{self, Target};
 use crate::state::past::bin_role;
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::Stop;
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -30,7 +30,7 @@ pub(crate) fn continues(
     source: &Located,
     existing: &Located,
 ) -> Result<bool, Stop> {
-    if transaction.level() < Level::TWO {
+    if !transaction.follows(PastRule::OVERWRITES_ADD_VERSIONS) {
         return level1::can_keep_share(transaction, source, existing);
     }
     if source.is_folder()
@@ -83,7 +83,7 @@ pub(crate) fn named_source(
     source: &Located,
     name: &str,
 ) -> Result<Located, Stop> {
-    if transaction.level() >= Level::TWO
+    if transaction.follows(PastRule::OVERWRITES_ADD_VERSIONS)
         && !source.is_within(EntryId::ROOT)
         && let Some((parent, _)) = &source.place
         && let Some(folder) = path::locate(transaction.state(), *parent)?

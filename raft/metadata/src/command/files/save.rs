@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! - The successor has the original's restrictions from the command in which it gets the name.
-//!   From level 3, `inheritance` sees to that even if no save is recognised.
+//!   `inheritance` sees to that even if no save is recognised.
 //! - The two become one file only once the original is deleted, so that a kept original never gets
 //!   another document's content. Shares continue only if the original was set aside under the name
 //!   of a backup, and show no version that was never current in it.
@@ -29,7 +29,6 @@ use super::{note, overwrite, put_file};
 use crate::command::access::replacement::{self, Replacement};
 use crate::command::past::recycle::{self, Bin};
 use crate::keys::{ByIdKey, Descending, LockKey, VersionKey};
-use crate::level::Level;
 use crate::state::access::reach::origin;
 use crate::state::contents::content;
 use crate::state::files::path::{self, Located};
@@ -37,7 +36,8 @@ use crate::state::files::predecessor::is_restricted;
 use crate::state::files::tree::{self, Target};
 use crate::state::files::{freed_name, lock};
 use crate::state::past::bin_role;
-use crate::state::past::stays::{self, Itinerary};
+use crate::state::past::rule::PastRule;
+use crate::state::past::stays::Itinerary;
 use crate::state::rejection::Stop;
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -131,12 +131,9 @@ fn create_successor(
     entry: EntryId,
     write: impl FnOnce(&mut Transaction<'_>, EntryId) -> Result<Located, Stop>,
 ) -> Result<Located, Stop> {
-    let entry = match &saved {
-        Some((original, _)) if transaction.level() < Level::THREE => {
-            successor_id(transaction, *original, entry)
-        }
-        Some(_) | None => entry,
-    };
+    let inherits = transaction.follows(PastRule::NAMES_RESTRICT);
+    let original = saved.as_ref().filter(|(it, _)| !inherits && is_restricted(transaction, *it));
+    let entry = original.map_or(entry, |(it, _)| EntryId(lineage::successor(&it.0, entry.0)));
     let made = create_heir(transaction, target, EntryKind::File, entry, write)?;
     if let Some(saved) = saved {
         pair(transaction, saved, made.entry)?;
@@ -152,7 +149,8 @@ pub(crate) fn fill(
     target: &Target,
 ) -> Result<Option<Located>, Stop> {
     // The copy that a job has staged is no step of a save.
-    let is_staged = transaction.level() >= Level::FOUR && !source.is_within(EntryId::ROOT);
+    let is_staged =
+        transaction.follows(PastRule::JOBS_KEEP_IDS) && !source.is_within(EntryId::ROOT);
     let (original, freed) = match original_of(transaction, target)?.filter(|_| !is_staged) {
         Some((original, freed)) if fresh::is_fresh(transaction, source, original, &freed)? => {
             (original, freed)
@@ -160,24 +158,22 @@ pub(crate) fn fill(
         Some(_) | None => return inheritance::move_in(transaction, source, target),
     };
     let is_rename = source.chain.last() == Some(&target.folder.entry);
-    let revived =
-        if is_rename { take_from_bin(transaction, original, &freed, target)? } else { None };
-    let is_revived = revived.is_some();
-    if !is_revived && (transaction.level() >= Level::THREE || !is_restricted(transaction, original))
-    {
-        let heir = inheritance::move_in(transaction, source, target)?;
-        pair(transaction, (original, freed), heir.as_ref().unwrap_or(source).entry)?;
-        return Ok(heir);
+    if is_rename && let Some(file) = take_from_bin(transaction, original, &freed, target)? {
+        tree::discard_duplicate(transaction, source, Change::Replaced)?;
+        return absorb(transaction, source, target, original, Some(file)).map(Some);
     }
-    // Restrictions name a lineage, so the content needs an id of that lineage.
-    let drawn = derive(&transaction.stamp().to_be_bytes(), b"entry", source.entry);
-    let id = EntryId(lineage::successor(&original.0, drawn));
-    tree::discard_duplicate(transaction, source, Change::Replaced)?;
-    let file = absorb(transaction, source, target, revived.ok_or(id))?;
-    if !is_revived {
-        pair(transaction, (original, freed), file.entry)?;
-    }
-    Ok(Some(file))
+    let inherits = transaction.follows(PastRule::NAMES_RESTRICT);
+    let renewed = if inherits || !is_restricted(transaction, original) {
+        inheritance::move_in(transaction, source, target)?
+    } else {
+        // Restrictions name a lineage, so the content needs an id of that lineage.
+        let drawn = derive(&transaction.stamp().to_be_bytes(), b"entry", source.entry);
+        let entry = EntryId(lineage::successor(&original.0, drawn));
+        tree::discard_duplicate(transaction, source, Change::Replaced)?;
+        Some(absorb(transaction, source, target, entry, None)?)
+    };
+    pair(transaction, (original, freed), renewed.as_ref().unwrap_or(source).entry)?;
+    Ok(renewed)
 }
 
 /// Completes a save instead of deleting its renamed original, which takes the successor's name,
@@ -193,7 +189,9 @@ pub(crate) fn complete(
     let freed = freed_name::of(transaction.state(), original.entry)?;
     let freed = freed.filter(|it| it.by() == FreedBy::Rename && is_under_way(transaction, it));
     let Some(freed) = freed else { return Ok(false) };
-    if transaction.level() >= Level::THREE && !is_set_aside(transaction, original, &freed)? {
+    if transaction.follows(PastRule::SAVES_NEED_KNOWN_STEPS)
+        && !is_set_aside(transaction, original, &freed)?
+    {
         return Ok(false);
     }
     let Some((successor, target)) = successor_of(transaction, original, &freed)? else {
@@ -203,7 +201,7 @@ pub(crate) fn complete(
     tree::discard_duplicate(transaction, &successor, Change::Replaced)?;
     let file = move_back(transaction, original, &freed, &target)?;
     keep_saved_in_bin(transaction, &file, bin)?;
-    absorb(transaction, &successor, &target, Ok(file))?;
+    absorb(transaction, &successor, &target, original.entry, Some(file))?;
     for (key, held) in locks {
         lock::put(transaction, &LockKey { entry: original.entry, ..key }, &held)?;
     }
@@ -217,7 +215,7 @@ fn is_set_aside(
     freed: &FreedName,
 ) -> Result<bool, StateError> {
     let Some((parent, name)) = &file.place else { return Ok(false) };
-    if transaction.level() < Level::THREE {
+    if !transaction.follows(PastRule::SAVES_NEED_KNOWN_STEPS) {
         return Ok(fresh::is_backup_name(&freed.name, name));
     }
     if freed.parent == parent.0.as_slice() {
@@ -228,16 +226,17 @@ fn is_set_aside(
 
 /// Returns true if the caller's program saves a file by deleting it and uploading another.
 fn deletes_first(transaction: &Transaction<'_>) -> bool {
-    transaction.level() < Level::THREE || transaction.saver().is_some_and(|it| it.deletes_first)
+    !transaction.follows(PastRule::SAVES_NEED_KNOWN_STEPS)
+        || transaction.saver().is_some_and(|it| it.deletes_first)
 }
 
-/// Treats a save like an overwrite below level 3. From then on it is like an upload.
+/// Copies the saved file into the bin as an overwrite would, unless saves skip bins.
 fn keep_saved_in_bin(
     transaction: &mut Transaction<'_>,
     file: &Located,
     bin: Option<&Bin<'_>>,
 ) -> Result<(), Stop> {
-    let bin = bin.filter(|_| transaction.level() < Level::THREE);
+    let bin = bin.filter(|_| !transaction.follows(PastRule::SAVES_SKIP_BINS));
     overwrite::keep_in_bin(transaction, file, bin)
 }
 
@@ -253,15 +252,6 @@ fn is_recent(transaction: &Transaction<'_>, stamp: u64, seconds: u64) -> bool {
     transaction
         .saver()
         .is_some_and(|it| passed.saturating_sub(it.request_micros) <= seconds * 1_000_000)
-}
-
-/// Returns an id to which the restrictions of `original` apply.
-fn successor_id(transaction: &Transaction<'_>, original: EntryId, drawn: EntryId) -> EntryId {
-    if is_restricted(transaction, original) {
-        EntryId(lineage::successor(&original.0, drawn.0))
-    } else {
-        drawn
-    }
 }
 
 /// Returns the file that the caller has just taken from the target's name.
@@ -299,13 +289,13 @@ fn successor_of(
     Ok(is_successor.then_some((file, target)))
 }
 
-/// Records the successor. Below level 3, also gives it the notes that restrict the original.
+/// Records the successor, and gives it the restricting notes unless its name has passed them on.
 fn pair(
     transaction: &mut Transaction<'_>,
     (original, freed): (EntryId, FreedName),
     successor: EntryId,
 ) -> Result<(), StateError> {
-    if transaction.level() < Level::THREE {
+    if !transaction.follows(PastRule::NAMES_RESTRICT) {
         replacement::add_restricting_notes(transaction, original, successor)?;
     }
     let (successor, filled_at) = (tree::bytes_of(successor), transaction.stamp());
@@ -344,8 +334,7 @@ fn move_back(
     let file =
         tree::relink(transaction, original, &target.folder, &target.name, Change::MovedAway)?;
     let (_, mut record) = tree::by_id(transaction, file.entry)?;
-    record.former_places.retain(|place| place.left_at < freed.freed_at);
-    stays::forget(&mut record, freed.freed_at..)?;
+    record.places_mut().forget(freed.freed_at..)?;
     if freed.by() == FreedBy::Deletion {
         record.shares_ended_at = transaction.stamp();
     }
@@ -362,10 +351,9 @@ fn foreign_places(
     rows: &[(VersionKey, VersionRecord)],
 ) -> Result<Vec<Option<Box<Stay>>>, StateError> {
     let mut places = Vec::new();
-    if transaction.level() >= Level::FIVE && rows.len() > 1 {
+    if transaction.follows(PastRule::MOVES_RECORD_STAYS) && rows.len() > 1 {
         let here = Vec::from_iter(target.folder.chain_with_self().into_iter().map(tree::bytes_of));
-        let itinerary = Itinerary::of(transaction.state(), source.entry)?;
-        let stays = itinerary.leaving_at(transaction.stamp());
+        let stays = Itinerary::ending(transaction, source.entry)?;
         for (_, next) in rows.iter().skip(1) {
             // If the place is not known exactly, the default stands for one that nobody reads.
             let stay = stays.iter().find(|stay| stay.left_at >= next.created_at);
@@ -377,13 +365,14 @@ fn foreign_places(
     Ok(places)
 }
 
-/// Adds the versions and notes of the discarded `source` to the file at the target, or to a new one
-/// with the given id. The versions keep their ids, because clients hold them as ETags.
+/// Adds the versions and notes of the discarded `source` to `entry`, which is created unless it
+/// is already the `file` at the target. The versions keep their ids, which clients hold as ETags.
 fn absorb(
     transaction: &mut Transaction<'_>,
     source: &Located,
     target: &Target,
-    mut file: Result<Located, EntryId>,
+    entry: EntryId,
+    mut file: Option<Located>,
 ) -> Result<Located, Stop> {
     let rows = read::rows::<VersionKey>(transaction.state(), &[&source.entry], Direction::Backward);
     let rows = rows.collect::<Result<Vec<_>, StateError>>()?;
@@ -397,17 +386,19 @@ fn absorb(
             version.mtime = source.current.mtime;
         }
         let written = match file {
-            Ok(file) => put_file::add_version(transaction, target, &file, &mut version)?,
-            Err(entry) => put_file::new_file(transaction, target, entry, &mut version)?,
+            Some(file) => put_file::add_version(transaction, target, &file, &mut version)?,
+            None => put_file::new_file(transaction, target, entry, &mut version)?,
         };
-        if version.version != source.current.version && transaction.level() >= Level::THREE {
-            let key = VersionKey { entry: written.entry, number: Descending(version.number) };
+        if version.version != source.current.version
+            && transaction.follows(PastRule::SAVES_MARK_DRAFTS)
+        {
+            let key = VersionKey { entry, number: Descending(version.number) };
             transaction.put(&key, &VersionRecord { is_draft: true, ended_in, ..version });
         }
-        file = Ok(written);
+        file = Some(written);
     }
-    let file = file
-        .map_err(|_unused| StateError::corrupt(format!("file {} has no version", source.entry)))?;
+    let file =
+        file.ok_or_else(|| StateError::corrupt(format!("file {} has no version", source.entry)))?;
     note::merge(transaction, source.entry, file.entry)?;
     // The source stays in the history, where the same restrictions must protect its content.
     replacement::add_restricting_notes(transaction, file.entry, source.entry)?;

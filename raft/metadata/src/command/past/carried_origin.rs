@@ -7,9 +7,9 @@ use skep_placement::ids::EntryId;
 use super::recycle;
 use crate::command::files::note;
 use crate::keys::{ByIdKey, EntryMetaKey, TrailingName};
-use crate::level::Level;
 use crate::state::access::reach::origin::{self, BinOrigin};
 use crate::state::files::{path, tree};
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::Stop;
 use crate::state::transaction::Transaction;
 use crate::state::{lineage, read};
@@ -21,28 +21,21 @@ pub(crate) fn origin_of(
     state: &dyn ReadState,
     entry: EntryId,
 ) -> Result<Option<CarriedOrigin>, StateError> {
-    let ByIdRecord {
-        recycled_from,
-        recycled_as,
-        saved_into,
-        deleted_at,
-        deleted_by,
-        recycled_at,
-        created_at,
-        ..
-    } = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
-    if recycled_at == 0 && recycled_from.is_empty() {
+    let record = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
+    let ByIdRecord { deleted_at, recycled_at, created_at, .. } = record;
+    let origin = record.places().origin();
+    if recycled_at == 0 && origin.folders.is_empty() {
         return Ok(None);
     }
     let key = EntryMetaKey { entry, namespace: TrailingName(recycle::NOTE.to_owned()) };
     let note_json = read::get(state, &key)?.unwrap_or_default().json;
     Ok(Some(CarriedOrigin {
-        recycled_from,
-        recycled_as,
-        saved_into,
+        recycled_from: origin.folders.to_vec(),
+        recycled_as: origin.path.to_owned(),
+        saved_into: origin.saved_into.to_vec(),
         // Shares judge an entry that was put into the bin by its creation, which its copy lacks.
         deleted_at: if deleted_at == 0 { created_at } else { deleted_at },
-        deleted_by,
+        deleted_by: record.deleted_by,
         note_json,
     }))
 }
@@ -66,14 +59,15 @@ pub(crate) fn adopt(
     let CarriedOrigin {
         mut recycled_from, recycled_as, saved_into, deleted_at, deleted_by, ..
     } = carried.clone();
-    if transaction.level() >= Level::FOUR {
+    if transaction.follows(PastRule::ORIGINS_KEEP_PATHS) {
         for folder in &mut recycled_from {
             follow(transaction.state(), folder)?;
         }
     }
     let (_, queued) = tree::by_id(transaction, entry)?;
-    let record =
-        ByIdRecord { recycled_from, recycled_as, saved_into, deleted_at, deleted_by, ..queued };
+    let mut record = ByIdRecord { deleted_at, deleted_by, ..queued };
+    record.places_mut().set_origin(recycled_from, recycled_as);
+    record.places_mut().set_saved_into(saved_into);
     transaction.put(&key, &record);
     origin::mark(transaction, &member.chain)?;
     let note_json = Some(carried.note_json.clone()).filter(|it| !it.is_empty());

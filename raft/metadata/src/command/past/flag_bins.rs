@@ -57,7 +57,7 @@ pub(crate) fn settle(
     {
         return Ok(record.bin_role());
     }
-    let had_name = record.name == BIN || record.recycled_as.rsplit('/').next() == Some(BIN);
+    let had_name = record.name == BIN || record.places().name_before_bin() == Some(BIN);
     let is_bin = had_name && has_served_as_bin(transaction, entry)?;
     record.set_bin_role(if is_bin { BinRole::Bin } else { BinRole::Ordinary });
     transaction.put(&ByIdKey { entry }, &record);

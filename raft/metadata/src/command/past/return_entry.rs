@@ -17,7 +17,6 @@ use crate::state::files::path::{self, Located};
 use crate::state::files::tree::{self, Parents, Target};
 use crate::state::files::{entry, lock};
 use crate::state::past::last_place::LastPlace;
-use crate::state::past::stays::{self, Itinerary};
 use crate::state::past::{bin_role, hidden_version};
 use crate::state::read;
 use crate::state::rejection::{Stop, refuse};
@@ -202,14 +201,10 @@ fn undelete(
         located.current.mtime = mtime;
         located.current.implicit = located.is_folder() && was_implicit(transaction, &record)?;
     }
-    if transaction.level() >= Level::FIVE {
-        record.stays =
-            stays::encoded(&Itinerary::of(transaction.state(), entry)?.leaving_at(stamp));
-    }
+    record.places_mut().end_stay(transaction, entry)?;
     if above != folder.chain_with_self() {
         let there = Located { chain: above, ..located.clone() };
-        record.former_places =
-            reach::former_places::after_move(transaction.state(), &there, stamp)?;
+        record.places_mut().leave_folder(transaction, &there)?;
     }
     transaction.put(&key, &ByIdRecord { unlinked_at: 0, replaced: false, ..record });
     transaction.count(|totals| {

@@ -86,7 +86,7 @@ impl<'a> Ancestry<'a> {
                 break;
             }
             let record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
-            let own = record.recycled_from.iter().chain([&next]);
+            let own = record.places().origin().folders.iter().chain([&next]);
             walked.push((entry, own.flat_map(|id| self.terms_of(id)).collect::<Vec<_>>()));
             next = record.parent;
         }

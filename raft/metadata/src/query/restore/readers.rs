@@ -85,7 +85,7 @@ impl ReaderChanges {
             return Ok(());
         }
         let (to, is_deleted) = (&past.folder.chain, last.is_deleted());
-        let origins = last.records.iter().flat_map(|record| &record.recycled_from);
+        let origins = last.records.iter().flat_map(|record| record.places().origin().folders);
         let mut from: BTreeSet<_> =
             origins.filter_map(|id| EntryId::try_from(id.as_ref()).ok()).collect();
         from.extend(&last.above);
@@ -98,8 +98,8 @@ impl ReaderChanges {
         // If its folder has moved since the deletion, older shares have never shown it.
         let deleted_at =
             last.records.iter().map(|it| it.deleted_at).fold(last.unlinked_at, u64::max);
-        let mut moves = last.records.iter().skip(1).flat_map(|it| &it.former_places);
-        let is_unseen = is_deleted && moves.any(|place| place.left_at > deleted_at);
+        let mut folders = last.records.iter().skip(1);
+        let is_unseen = is_deleted && folders.any(|it| it.places().has_moved_since(deleted_at));
         self.entered.extend(to.iter().filter(|it| is_unseen || !from.contains(*it)));
         self.left.extend(
             from.iter().filter(|it| !to.iter().any(|to| lineage::are_related(&to.0, &it.0))),
@@ -108,14 +108,13 @@ impl ReaderChanges {
             past.is.as_ref().filter(|is| !lineage::are_related(&is.entry, &past.was.entry));
         self.left.extend(displaced.map(id_of).transpose()?);
         let has_name = last.records.first().is_some_and(|own| {
-            own.name == past.name || own.recycled_as.rsplit('/').next() == Some(past.name)
+            own.name == past.name || own.places().name_before_bin() == Some(past.name)
         });
         if !has_name
             && self.renamed.len() < limits::RESTORED_NAMES_MAX
             && let Some(own) = last.records.first()
         {
-            let before_bin = own.recycled_as.rsplit('/').next().filter(|name| !name.is_empty());
-            let last = before_bin.unwrap_or(&own.name).to_owned();
+            let last = own.places().name_before_bin().unwrap_or(&own.name).to_owned();
             self.renamed.push(RestoredName { last, restored: past.name.to_owned() });
         }
         self.changes_paths |= !has_name || from != to.iter().copied().collect::<BTreeSet<_>>();

@@ -7,10 +7,10 @@
 use skep_placement::ids::EntryId;
 
 use crate::keys::{ClosedNameKey, CurrentKey, TerminatedName};
-use crate::level::Level;
 use crate::state::files::editor_copy;
 use crate::state::files::path::{self, Located};
 use crate::state::past::bin_role;
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::{Stop, id, invalid, required};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read};
@@ -22,7 +22,7 @@ type Row = (ClosedNameKey, ClosedNameRecord);
 /// Closes the paths of the restricted entries at or below `top`, which is about to be deleted.
 pub(crate) fn leave(transaction: &mut Transaction<'_>, top: &Located) -> Result<(), StateError> {
     let Some((parent, _)) = &top.place else { return Ok(()) };
-    if transaction.level() < Level::FIVE || !top.is_within(EntryId::ROOT) {
+    if !transaction.follows(PastRule::DELETIONS_CLOSE_NAMES) || !top.is_within(EntryId::ROOT) {
         return Ok(());
     }
     let state = transaction.state();
@@ -105,7 +105,7 @@ pub(crate) fn adopt(
 
 /// Drops the rows by which an entry's own path passes on its lineage.
 pub(crate) fn reopen(transaction: &mut Transaction<'_>, at: &Located) -> Result<(), StateError> {
-    if transaction.level() < Level::FIVE {
+    if !transaction.follows(PastRule::DELETIONS_CLOSE_NAMES) {
         return Ok(());
     }
     let names = path::names_of(transaction.state(), at.entry)?;

@@ -6,12 +6,12 @@
 use skep_placement::ids::EntryId;
 
 use crate::keys::{CurrentKey, StampKey};
-use crate::level::Level;
 use crate::state::files::editor_copy;
 use crate::state::files::path::{self, Located, Lookup};
 use crate::state::files::path_past::{Departure, Horizon, PathPast};
 use crate::state::files::tree::bytes_of;
 use crate::state::past::bin_role;
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -48,7 +48,7 @@ impl Predecessor {
 /// Returns true if the command's arrivals may inherit anything.
 fn is_possible(transaction: &Transaction<'_>) -> bool {
     let restrictions = transaction.restrictions();
-    transaction.level() >= Level::FOUR
+    transaction.follows(PastRule::PATHS_RESTRICT)
         && (transaction.saver().is_some() || restrictions.inherits)
         && (restricted(transaction).next().is_some() || !restrictions.namespaces.is_empty())
 }

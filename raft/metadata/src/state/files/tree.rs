@@ -27,7 +27,7 @@ use crate::state::files::path::Located;
 use crate::state::files::{closed_name, lock};
 use crate::state::past::bin_role;
 use crate::state::past::feed::{self, TreeChange};
-use crate::state::past::stays::{self, Itinerary};
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::transaction::{Transaction, take};
 use crate::state::{limits, read};
@@ -298,18 +298,17 @@ pub(crate) fn save_history(
     // Store the entry's origin (where it was deleted from) in the history row. The by-id record
     // loses it when the entry leaves the bin, but reads of the bin's past still need it to check
     // rights.
-    let (_, ByIdRecord { recycled_from, recycled_as, deleted_at, unnoted, .. }) =
-        by_id(transaction, read::stored_id(&was.entry, "an entry id")?)?;
+    let (_, own) = by_id(transaction, read::stored_id(&was.entry, "an entry id")?)?;
     let was = Some(current::without_copies(was));
-    let is_dated = transaction.level() >= Level::FOUR && why != Change::NewVersion;
+    let is_dated = transaction.follows(PastRule::PATHS_RESTRICT) && why != Change::NewVersion;
     let record = HistoryRecord {
         was,
         why: why.into(),
-        recycled_from,
-        recycled_as,
-        deleted_at,
+        recycled_from: own.places().origin().folders.to_vec(),
+        recycled_as: own.places().origin().path.to_owned(),
+        deleted_at: own.deleted_at,
         rights_index: if is_dated { transaction.rights_index() } else { 0 },
-        was_unnoted: is_dated && unnoted,
+        was_unnoted: is_dated && own.unnoted,
     };
     transaction.put(&key, &record);
     Ok(true)
@@ -412,12 +411,10 @@ pub(crate) fn relink(
     never_visible::follow_move(transaction, &located.chain, &chain)?;
     let (key, mut record) = by_id(transaction, located.entry)?;
     if located.chain != chain && located.is_within(EntryId::ROOT) {
-        record.former_places =
-            reach::former_places::after_move(transaction.state(), located, transaction.stamp())?;
+        record.places_mut().leave_folder(transaction, located)?;
     }
-    if transaction.level() >= Level::FIVE && located.is_within(EntryId::ROOT) {
-        let places = Itinerary::of(transaction.state(), located.entry)?;
-        record.stays = stays::encoded(&places.leaving_at(transaction.stamp()));
+    if located.is_within(EntryId::ROOT) {
+        record.places_mut().end_stay(transaction, located.entry)?;
     }
     if located.is_folder() && reach::origin::may_be_below(transaction, located.entry)? {
         reach::origin::mark(transaction, &chain)?;
@@ -425,8 +422,7 @@ pub(crate) fn relink(
     record.parent = bytes_of(folder.entry);
     record.bin_role = current.bin_role;
     name.clone_into(&mut record.name);
-    record.recycled_from.clear();
-    record.recycled_as.clear();
+    record.places_mut().set_origin(Vec::new(), String::new());
     record.deleted_at = 0;
     record.freed = None;
     leave_bin(transaction, located.entry, &mut record);

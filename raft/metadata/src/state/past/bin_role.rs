@@ -134,7 +134,7 @@ pub(crate) fn is_deleted_bin(state: &dyn ReadState, located: &Located) -> Result
         return Ok(false);
     }
     let record = read::get(state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
-    Ok(record.recycled_as.rsplit('/').next() == Some(BIN))
+    Ok(record.places().name_before_bin() == Some(BIN))
 }
 
 /// Rejects the name of a bin for anything else at level 1, which knows bins only by that name.

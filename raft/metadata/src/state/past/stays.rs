@@ -4,13 +4,13 @@
 //! Invariant: the stays cover the whole time up to the last move, in order. When they no longer fit
 //! into a record, the oldest are merged, which never gives them another reader.
 
-use std::ops::RangeBounds;
-
 use bytes::Bytes;
 use prost::Message;
 use skep_placement::ids::{EntryId, RecordId};
 
 use super::bin_role;
+use super::rule::PastRule;
+use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{ByIdRecord, Stay};
@@ -32,6 +32,17 @@ impl Itinerary {
         Self::along(state, &bin_role::records_upward(state, entry)?)
     }
 
+    /// Returns the stays to store for an entry that this command takes from its place.
+    pub(crate) fn ending(
+        transaction: &Transaction<'_>,
+        entry: EntryId,
+    ) -> Result<Vec<Stay>, StateError> {
+        if !transaction.follows(PastRule::MOVES_RECORD_STAYS) {
+            return Ok(Vec::new());
+        }
+        Ok(Self::of(transaction.state(), entry)?.leaving_at(transaction.stamp()))
+    }
+
     /// Returns an itinerary whose only stay is the place from which a draft of the entry has come.
     pub(crate) fn of_draft(
         state: &dyn ReadState,
@@ -41,7 +52,7 @@ impl Itinerary {
         let records = bin_role::records_upward(state, entry)?;
         let Self { present, .. } = Self::along(state, &records)?;
         for (home, folder) in present.folders.iter().rev().zip(records.iter().skip(1)) {
-            folder.handed_to.iter().for_each(|heirs| place.hand_over(home, heirs));
+            folder.places().handed_to().into_iter().for_each(|heirs| place.hand_over(home, heirs));
         }
         Ok(Self { stays: vec![place], present })
     }
@@ -51,7 +62,7 @@ impl Itinerary {
         let Some(own) = records.first() else { return Ok(Self::default()) };
         let mut arrived_at = 0;
         for record in records {
-            arrived_at = arrived_at.max(last_unrecorded_move(record)?);
+            arrived_at = arrived_at.max(record.places().last_unrecorded_move()?);
         }
         let present = Stay {
             folders: records.iter().rev().map(|it| it.parent.clone()).collect(),
@@ -59,16 +70,17 @@ impl Itinerary {
             arrived_at,
             ..Stay::default()
         };
-        let mut stays = decoded(&own.stays)?;
+        let mut stays = own.places().stays()?;
         for (depth, folder) in (1..records.len()).rev().zip(records.iter().skip(1)) {
             let arrived_at = stays.last().map_or(own.created_at, |it| it.left_at.saturating_add(1));
-            for stay in decoded(&folder.stays)?.iter().filter(|it| it.left_at >= arrived_at) {
+            for stay in folder.places().stays()?.iter().filter(|it| it.left_at >= arrived_at) {
                 let stay =
                     Stay { arrived_at: present.arrived_at, ..stay.with_rest(&present, depth) };
                 state.charge(stay.encoded_len() / limits::BYTES_PER_READ);
                 stays.push(stay);
             }
-            if let (Some(place), Some(home)) = (&folder.handed_to, present.folders.get(depth)) {
+            if let Some((place, home)) = folder.places().handed_to().zip(present.folders.get(depth))
+            {
                 stays.iter_mut().for_each(|stay| stay.hand_over(home, place));
             }
         }
@@ -89,59 +101,6 @@ impl Itinerary {
             stays.push(Stay { left_at: stamp, ..present });
         }
         bounded(stays)
-    }
-}
-
-/// Gives an entry the stays of its predecessor in another datasource, before any of its own.
-pub(crate) fn adopt(
-    record: &mut ByIdRecord,
-    carried: &[Stay],
-    stamp: u64,
-) -> Result<(), StateError> {
-    if carried.is_empty() {
-        return Ok(());
-    }
-    let mut own = decoded(&record.stays)?;
-    own.retain(|stay| stay.datasource == 0 && stay.left_at > record.created_at);
-    let latest = own.first().map_or(stamp, |own| own.left_at - 1);
-    let earlier = carried.iter().map(|it| Stay { left_at: it.left_at.min(latest), ..it.clone() });
-    record.stays = encoded(&bounded(earlier.chain(own).collect()));
-    Ok(())
-}
-
-/// Removes the stays of a record that ended at certain stamps.
-pub(crate) fn forget(
-    record: &mut ByIdRecord,
-    ended_at: impl RangeBounds<u64>,
-) -> Result<(), StateError> {
-    let mut stays = decoded(&record.stays)?;
-    stays.retain(|stay| !ended_at.contains(&stay.left_at));
-    record.stays = encoded(&stays);
-    Ok(())
-}
-
-/// Returns stays in the form of [`ByIdRecord::stays`].
-pub(crate) fn encoded(stays: &[Stay]) -> Vec<Bytes> {
-    stays.iter().map(|stay| stay.encode_to_vec().into()).collect()
-}
-
-fn decoded(stays: &[Bytes]) -> Result<Vec<Stay>, StateError> {
-    stays.iter().map(decode).collect()
-}
-
-fn decode(stay: &Bytes) -> Result<Stay, StateError> {
-    Stay::decode(stay.clone())
-        .map_err(|error| StateError::corrupt(format!("a former place cannot be read: {error}")))
-}
-
-/// Returns the stamp of an entry's last move that no stay records.
-fn last_unrecorded_move(record: &ByIdRecord) -> Result<u64, StateError> {
-    match record.stays.first() {
-        Some(first) => Ok(decode(first)?.arrived_at),
-        None => {
-            let last = record.former_places.last().or_else(|| record.earlier_places.last());
-            Ok(last.map_or(0, |place| place.left_at))
-        }
     }
 }
 
@@ -197,7 +156,7 @@ fn bit_of(folder: &[u8]) -> (usize, u8) {
 }
 
 /// Keeps the newest stays that fit into a record, and merges the others into one period.
-fn bounded(mut stays: Vec<Stay>) -> Vec<Stay> {
+pub(super) fn bounded(mut stays: Vec<Stay>) -> Vec<Stay> {
     let mut bytes = 0;
     let fitting = stays.iter().rev().take_while(|stay| {
         bytes += stay.encoded_len();

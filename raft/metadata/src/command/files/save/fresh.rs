@@ -7,9 +7,9 @@ use super::names;
 use crate::command::access::replacement::{self, Replacement};
 use crate::command::files::overwrite;
 use crate::keys::{CurrentKey, Descending, VersionKey};
-use crate::level::Level;
 use crate::state::files::path::Located;
 use crate::state::files::{freed_name, tree};
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::Stop;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
@@ -47,7 +47,10 @@ pub(in crate::command) fn acts_as_upload(
     transaction: &Transaction<'_>,
     source: &Located,
 ) -> Result<bool, Stop> {
-    if transaction.level() < Level::THREE || transaction.saver().is_none() || source.is_folder() {
+    if !transaction.follows(PastRule::SAVES_SKIP_BINS)
+        || transaction.saver().is_none()
+        || source.is_folder()
+    {
         return Ok(false);
     }
     let (_, record) = tree::by_id(transaction, source.entry)?;
@@ -95,7 +98,8 @@ pub(in crate::command) fn is_set_aside_or_back(
     let (_, from) = tree::by_id(transaction, source.entry)?;
     let (_, to) = tree::by_id(transaction, existing.entry)?;
     let is_backup = is_backup_name(&from.name, &to.name)
-        || (transaction.level() >= Level::THREE && names::is_backup(&from.name, &to.name));
+        || (transaction.follows(PastRule::SAVES_NEED_KNOWN_STEPS)
+            && names::is_backup(&from.name, &to.name));
     Ok(from.freed.as_ref().is_some_and(|freed| freed.successor == existing.current.entry)
         || (is_backup && from.created_at < to.created_at)
         || (is_rotated(&from.name, &to.name) && overwrite::has_older_content(transaction, source)?))

@@ -11,12 +11,12 @@ use crate::command::access::replacement::{self, Replacement};
 use crate::command::files::copy_entry::derive;
 use crate::command::files::{new_id, note};
 use crate::keys::{ClosedNameKey, GoneKey, Room, RoomKey};
-use crate::level::Level;
 use crate::state::files::freed_name;
 use crate::state::files::path::Located;
 use crate::state::files::predecessor::{self, Predecessor};
 use crate::state::files::tree::{self, Target};
 use crate::state::past::bin_role;
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -55,7 +55,7 @@ pub(super) fn move_in(
         return Ok(None);
     }
     // A job knows its copy by the id, which it chose before this predecessor had left.
-    if transaction.level() >= Level::FOUR && !source.is_within(EntryId::ROOT) {
+    if transaction.follows(PastRule::JOBS_KEEP_IDS) && !source.is_within(EntryId::ROOT) {
         return Err(refusal(transaction, source.kind, "was already on its way"));
     }
     move_as_heir(transaction, source, target, predecessor).map(Some)
@@ -148,7 +148,7 @@ pub(in crate::command) fn leaving<T>(
             transaction.put(&key, &GoneRecord { was_borrowed: true, ..gone });
         }
     }
-    if is_backup && transaction.level() >= Level::FIVE {
+    if is_backup && transaction.follows(PastRule::DELETIONS_CLOSE_NAMES) {
         transaction.delete(&ClosedNameKey::new(*parent, name, &file.entry.0));
     }
     Ok(left)
@@ -171,7 +171,7 @@ pub(super) fn pass_notes(
 }
 
 fn applies(transaction: &Transaction<'_>) -> bool {
-    transaction.level() >= Level::THREE && transaction.saver().is_some()
+    transaction.follows(PastRule::NAMES_RESTRICT) && transaction.saver().is_some()
 }
 
 fn has_restrictions(transaction: &Transaction<'_>, file: EntryId) -> Result<bool, StateError> {
@@ -183,7 +183,7 @@ fn predecessor_at(
     target: &Target,
     kind: EntryKind,
 ) -> Result<Option<Predecessor>, Stop> {
-    if transaction.level() >= Level::FOUR {
+    if transaction.follows(PastRule::PATHS_RESTRICT) {
         return Ok(predecessor::find(transaction, &target.folder, &target.name, kind)?);
     }
     let file = last_file(transaction, target)?.filter(|_| kind == EntryKind::File);

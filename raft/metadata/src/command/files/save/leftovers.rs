@@ -2,9 +2,9 @@
 
 use super::{is_recent, names};
 use crate::keys::{CurrentKey, Descending, VersionKey};
-use crate::level::Level;
 use crate::state::files::path::Located;
 use crate::state::files::tree;
+use crate::state::past::rule::PastRule;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
@@ -36,7 +36,10 @@ pub(in crate::command) fn is_spent_folder(
     transaction: &Transaction<'_>,
     folder: &Located,
 ) -> Result<bool, StateError> {
-    if transaction.level() < Level::THREE || transaction.saver().is_none() || !folder.is_folder() {
+    if !transaction.follows(PastRule::SAVES_SKIP_BINS)
+        || transaction.saver().is_none()
+        || !folder.is_folder()
+    {
         return Ok(false);
     }
     let (_, record) = tree::by_id(transaction, folder.entry)?;

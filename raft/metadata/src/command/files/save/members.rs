@@ -123,7 +123,7 @@ fn folders_of_restricted(transaction: &Transaction<'_>) -> Result<BTreeSet<Entry
         for row in lineage::relatives(transaction.state(), named) {
             let mut open = vec![row?.1];
             while let Some(record) = open.pop() {
-                let lists = record.former_places.iter().map(|place| &place.ancestors);
+                let lists = record.places().former().iter().map(|place| &place.ancestors);
                 let ids = lists.chain([&record.parent]).flat_map(|ids| ids.as_chunks::<16>().0);
                 for entry in ids.copied().map(EntryId) {
                     if folders.insert(entry) {

@@ -73,7 +73,7 @@ impl DiffWalk<'_> {
             // If this ancestor has itself moved since the instant, an earlier step of the restore
             // may move it back, with the entry inside. Return true in that case, so that the result
             // does not depend on which steps have already run.
-            let has_moved = record.former_places.iter().any(|place| place.left_at > self.at);
+            let has_moved = record.places().has_moved_since(self.at);
             if has_moved || restricted.contains(lineage::of(&entry.0)) {
                 return Ok(true);
             }
@@ -93,7 +93,7 @@ impl DiffWalk<'_> {
         let Some(deleted_at) = self.deleted_at(located)? else { return Ok(false) };
         // A move may have brought the bin into a share that is older than the deletion.
         for folder in &located.chain {
-            if record_of(*folder)?.former_places.iter().any(|place| place.left_at > deleted_at) {
+            if record_of(*folder)?.places().has_moved_since(deleted_at) {
                 return Ok(true);
             }
         }
@@ -149,7 +149,7 @@ impl DiffWalk<'_> {
         let mut around = BTreeSet::new();
         for entry in self.below_root(&located.chain_with_self()) {
             let record = read::get(self.sight.state, &ByIdKey { entry })?.unwrap_or_default();
-            for folder in record.recycled_from.iter().filter(|id| !id.is_empty()) {
+            for folder in record.places().origin().folders.iter().filter(|id| !id.is_empty()) {
                 around.insert(read::stored_id::<EntryId>(folder, "an entry id")?);
             }
             around.insert(entry);

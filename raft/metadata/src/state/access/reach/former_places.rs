@@ -158,21 +158,20 @@ fn collect_all(
     chain: &[EntryId],
 ) -> Result<(Vec<FormerPlace>, Vec<FormerPlace>), StateError> {
     let own = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
-    let mut places = own.former_places;
+    let mut places = own.places().former().to_vec();
     for (depth, folder) in chain.iter().enumerate().skip(1).rev() {
         // Ignore the moves that this folder made before the entry was in it. The steps of a batch
         // share a stamp, so a move at that very stamp may have come after.
         let arrived_at = places.last().map_or(own.created_at, |place| place.left_at);
-        let moves =
-            read::get(state, &ByIdKey { entry: *folder })?.unwrap_or_default().former_places;
-        for place in moves.into_iter().filter(|place| place.left_at >= arrived_at) {
+        let moved = read::get(state, &ByIdKey { entry: *folder })?.unwrap_or_default();
+        for place in moved.places().former().iter().filter(|place| place.left_at >= arrived_at) {
             let mut ancestors = place.ancestors.to_vec();
             ancestors.extend(concatenated(chain.get(depth..).unwrap_or_default()));
             state.charge(ancestors.len() / limits::BYTES_PER_READ);
             places.push(FormerPlace { ancestors: ancestors.into(), left_at: place.left_at });
         }
     }
-    Ok((own.earlier_places, places))
+    Ok((own.places().earlier().to_vec(), places))
 }
 
 /// Returns the folders that led to a place, from the top. The first ones may be missing.

@@ -19,9 +19,9 @@ pub(crate) use level1::inherit_from;
 
 use super::BIN;
 use crate::keys::{ByIdKey, HistoryKey, RecycledKey, TerminatedName};
-use crate::level::Level;
 use crate::state::files::path::{self, Located};
 use crate::state::files::tree;
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read};
@@ -59,9 +59,9 @@ impl BinOrigin {
         while let Some(here) = next.filter(|here| !bin.is_within(*here)) {
             let record = transaction.get(&ByIdKey { entry: here })?.unwrap_or_default();
             origin.folders.extend((here != entry).then(|| tree::bytes_of(here)));
-            if !record.recycled_from.is_empty() {
-                origin.folders.extend(record.recycled_from.into_iter().rev().chain([Bytes::new()]));
-            }
+            let former = record.places().origin().folders;
+            origin.folders.extend(former.iter().rev().cloned());
+            origin.folders.extend((!former.is_empty()).then(Bytes::new));
             origin.recycled_at = origin.recycled_at.max(record.recycled_at);
             if origin.deleted_at == 0 {
                 origin.deleted_at = record.deleted_at;
@@ -110,7 +110,7 @@ impl BinOrigin {
         if !self.folders.is_empty() {
             mark(transaction, &member.chain)?;
         }
-        if self.recycled_at == 0 && transaction.level() >= Level::TWO {
+        if self.recycled_at == 0 && transaction.follows(PastRule::BINS_DATE_MEMBERS) {
             self.recycled_at = transaction.stamp();
         }
         if self.recycled_at != 0 {
@@ -118,13 +118,15 @@ impl BinOrigin {
                 .put(&RecycledKey { since: Stamp(self.recycled_at), entry: member.entry }, &());
         }
         let (key, mut record) = tree::by_id(transaction, member.entry)?;
-        if self.deleted_at == transaction.stamp() && transaction.level() >= Level::TWO {
+        if self.deleted_at == transaction.stamp()
+            && transaction.follows(PastRule::BINS_DATE_MEMBERS)
+        {
             record.deleted_by.clone_from(&transaction.actor().login);
         } else if self.deleted_at != record.deleted_at {
             record.deleted_by.clear();
         }
-        (record.recycled_from, record.recycled_at) = (self.folders, self.recycled_at);
-        (record.recycled_as, record.deleted_at) = (self.path, self.deleted_at);
+        record.places_mut().set_origin(self.folders, self.path);
+        (record.recycled_at, record.deleted_at) = (self.recycled_at, self.deleted_at);
         transaction.put(&key, &record);
         Ok(())
     }
@@ -178,9 +180,10 @@ fn original_path(transaction: &Transaction<'_>, entry: EntryId) -> Result<String
     let (mut names, mut here) = (Vec::new(), entry);
     let start = loop {
         let record = transaction.get(&ByIdKey { entry: here })?.unwrap_or_default();
+        let before_bin = record.places().origin().path;
         match EntryId::try_from(record.parent.as_ref()) {
-            Ok(parent) if record.recycled_as.is_empty() => here = parent,
-            Ok(_) | Err(_) => break record.recycled_as,
+            Ok(parent) if before_bin.is_empty() => here = parent,
+            Ok(_) | Err(_) => break before_bin.to_owned(),
         }
         names.push(record.name);
     };
@@ -202,8 +205,10 @@ pub(crate) fn add(
     let place = in_bin.as_ref().unwrap_or(deleted);
     let added = file.chain_with_self().into_iter().filter(|entry| !place.is_within(*entry));
     let added: Vec<Bytes> = added.map(tree::bytes_of).collect();
-    record.recycled_from = joined([&added[..]], &record.recycled_from)?;
-    if in_bin.is_some() && transaction.level() >= Level::FOUR {
+    let origin = record.places().origin();
+    let (folders, path) = (joined([&added[..]], origin.folders)?, origin.path.to_owned());
+    record.places_mut().set_origin(folders, path);
+    if in_bin.is_some() && transaction.follows(PastRule::ORIGINS_KEEP_PATHS) {
         remember_path(transaction, &mut record, file.entry)?;
     }
     transaction.put(&key, &record);
@@ -216,18 +221,20 @@ fn remember_path(
     record: &mut ByIdRecord,
     file: EntryId,
 ) -> Result<(), Stop> {
-    let ByIdRecord { saved_into, recycled_from, .. } = record;
+    let origin = record.places().origin();
+    let mut saved_into = origin.saved_into.to_vec();
     saved_into.retain(|saved| !saved.starts_with(&file.0));
     // The files of earlier origins matter only to the bin's past, and stay while there is room.
     if saved_into.len() >= limits::ORIGIN_FILES_MAX {
-        saved_into
-            .retain(|saved| recycled_from.iter().any(|id| !id.is_empty() && saved.starts_with(id)));
+        let ids = || origin.folders.iter().filter(|id| !id.is_empty());
+        saved_into.retain(|saved| ids().any(|id| saved.starts_with(id)));
     }
     if saved_into.len() >= limits::ORIGIN_FILES_MAX {
         return Err(too_many_bins());
     }
     let path = original_path(transaction, file)?;
     saved_into.push([file.0.as_slice(), path.as_bytes()].concat().into());
+    record.places_mut().set_saved_into(saved_into);
     Ok(())
 }
 
@@ -248,7 +255,7 @@ pub(crate) fn inherit(
     folder: &Located,
     member: &Located,
 ) -> Result<(), Stop> {
-    if transaction.level() < Level::TWO {
+    if !transaction.follows(PastRule::RESTORES_KEEP_IDS) {
         level1::inherit(transaction, folder, member)?;
     } else if may_be_bin(folder) {
         BinOrigin::default().store(transaction, member)?;

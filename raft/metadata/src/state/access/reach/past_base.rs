@@ -30,7 +30,7 @@ impl Sight<'_> {
             if chain.first() != Some(&EntryId::ROOT)
                 || trail.former.len() == limits::JUDGED_PLACES_MAX
             {
-                return Ok(Trail { rights: 0, is_too_old: true, former: Vec::new(), ..trail });
+                return Ok(Trail { rights: 0, is_hidden: true, former: Vec::new(), ..trail });
             }
             was_recycled = former_places::is_in_bin(self.state, place)?;
             let former = self.judged(Trail { chain, at, ..Trail::UNRESTRICTED });

@@ -82,7 +82,8 @@ impl<'a> Sight<'a> {
             {
                 let mut since = Sight::new(self.state, Some(&*share)).since_of(entry)?;
                 if depth_in(&places.present, entry, &root.entry).is_none() {
-                    // A move without a stay may have brought the entry in before it left.
+                    // `since_of` knows when an entry came into a share only while it is there.
+                    // This one has left, so assume that it came with its last unrecorded move.
                     since = places.stays.iter().map(|stay| stay.arrived_at).fold(since, u64::max);
                 }
                 shares.push((share, since));
@@ -101,21 +102,31 @@ impl<'a> Sight<'a> {
         Ok(PastPeriods { periods: Vec::from_iter(has_moved.then_some(whole)), closed: Vec::new() })
     }
 
-    /// Returns true if a member of a recycle bin was deleted before the bin moved, in a place that
-    /// the caller cannot read.
-    pub(super) fn hides_recycled(
+    /// Returns true if a member of a recycle bin was deleted where the caller could not see it:
+    /// before their share showed the bin, while their cell had ended, or in a place that they
+    /// cannot read and that the bin has left since.
+    pub(super) fn hides_deletion(
         &self,
         bin: &Trail,
-        (entry, record): (EntryId, &ByIdRecord),
-        deleted_at: u64,
+        entry: EntryId,
+        record: &ByIdRecord,
     ) -> Result<bool, StateError> {
-        let is_judged = self.reach.is_some_and(|reach| reach.past.is_some());
-        let Some(&bin) = bin.chain.last().filter(|_| is_judged) else { return Ok(false) };
-        if Itinerary::of(self.state, bin)?.stays.last().is_none_or(|it| it.left_at < deleted_at) {
-            return Ok(false);
+        // An entry that was moved into the bin may have been there since its creation.
+        let deleted_at = if record.deleted_at == 0 { record.created_at } else { record.deleted_at };
+        // The steps of a batch share a stamp, so one at that instant may have come before.
+        let was_before_share = (1..=self.since_along(&bin.chain)?).contains(&deleted_at);
+        let mut was_elsewhere = false;
+        if self.reach.is_some_and(|reach| reach.past.is_some())
+            && let Some(&bin) = bin.chain.last()
+            && Itinerary::of(self.state, bin)?
+                .stays
+                .last()
+                .is_some_and(|it| it.left_at >= deleted_at)
+            && let Some(past) = self.moved_past(entry)?
+        {
+            was_elsewhere = !past.periods(record)?.shows(deleted_at);
         }
-        let Some(past) = self.moved_past(entry)? else { return Ok(false) };
-        Ok(!past.periods(record)?.shows(deleted_at))
+        Ok(was_before_share || self.was_closed(deleted_at) || was_elsewhere)
     }
 }
 
@@ -197,7 +208,7 @@ impl MovedPast<'_> {
                 && !self.was_in_namesake(root, stay, depth)?
                 && self.rights_in(reach, stay, record)? & needs == needs
             {
-                // An earlier move without a stay may have brought the entry into a share.
+                // A share hides the time up to the last unrecorded move, as in `past_along`.
                 let arrived_at = if reach.since == 0 { 0 } else { stay.arrived_at };
                 since = since.min(reach.since.max(arrived_at));
             }

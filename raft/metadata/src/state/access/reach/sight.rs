@@ -57,7 +57,7 @@ impl<'a> Sight<'a> {
         self.since_along(&located.map(|located| located.chain_with_self()).unwrap_or_default())
     }
 
-    fn since_along(&self, chain: &[EntryId]) -> Result<u64, StateError> {
+    pub(super) fn since_along(&self, chain: &[EntryId]) -> Result<u64, StateError> {
         let root = self.reach.and_then(|reach| EntryId::try_from(reach.share_root.as_ref()).ok());
         let root = root.filter(|_| self.since() != PRESENT_ONLY);
         let Some((root, (entry, above))) = root.zip(chain.split_last()) else {
@@ -138,10 +138,10 @@ impl<'a> Sight<'a> {
             let record = read::get(self.state, &ByIdKey { entry: *entry })?.unwrap_or_default();
             // A permanently deleted entry that has an origin was in a recycle bin. Treat its parent
             // as a bin even if that folder has been renamed since.
-            trail.is_bin |= record.unlinked_at != 0 && !record.recycled_from.is_empty();
+            trail.is_bin |= record.unlinked_at != 0 && !record.places().origin().folders.is_empty();
             self.extend(&mut trail, *entry, (&record.name, record.can_be_bin()), 0)?;
-            trail.is_too_old |= (1..self.since()).contains(&record.unlinked_at);
-            trail.is_too_old |= self.was_closed(record.unlinked_at);
+            trail.is_hidden |= (1..self.since()).contains(&record.unlinked_at);
+            trail.is_hidden |= self.was_closed(record.unlinked_at);
         }
         Ok(self.judged(trail))
     }
@@ -186,7 +186,7 @@ impl<'a> Sight<'a> {
         while here != EntryId::ROOT {
             let record = read::get(self.state, &ByIdKey { entry: here })?.unwrap_or_default();
             let Ok(parent) = EntryId::try_from(record.parent.as_ref()) else {
-                return Ok(Trail { rights: 0, chain, is_too_old: true, ..Trail::UNRESTRICTED });
+                return Ok(Trail { rights: 0, chain, is_hidden: true, ..Trail::UNRESTRICTED });
             };
             chain.push(parent);
             here = parent;
@@ -253,9 +253,9 @@ impl<'a> Sight<'a> {
         // Hide entries that were recycled before the earliest time that the caller may see. Use
         // `changed_at` for this, because an entry that has since left the bin no longer records
         // when it was recycled.
-        let is_hidden = |stamp| (1..=self.since()).contains(&stamp) || self.was_closed(stamp);
-        if at != 0 && folder.is_bin && is_hidden(current.changed_at) {
-            (trail.is_too_old, trail.rights) = (true, 0);
+        let is_unseen = |stamp| (1..=self.since()).contains(&stamp) || self.was_closed(stamp);
+        if at != 0 && folder.is_bin && is_unseen(current.changed_at) {
+            (trail.is_hidden, trail.rights) = (true, 0);
         }
         if let Some(entry) = trail.chain.last().filter(|_| at != 0) {
             trail.rights &= self.last_trail(*entry)?.rights;
@@ -293,18 +293,13 @@ impl<'a> Sight<'a> {
         }
         if trail.is_bin {
             let record = self.record_in_bin(trail, entry, name, at)?;
-            // An entry that was moved into the bin may have been there since its creation.
-            let deleted_at =
-                if record.deleted_at == 0 { record.created_at } else { record.deleted_at };
-            // The steps of a batch share a stamp, so one at that instant may have come before.
-            trail.is_too_old |= (1..=self.since_along(&trail.chain)?).contains(&deleted_at);
-            trail.is_too_old |= self.was_closed(deleted_at);
-            trail.is_too_old |= self.hides_recycled(trail, (entry, &record), deleted_at)?;
-            if !record.recycled_as.is_empty() {
-                trail.deleted_path = Some(record.recycled_as);
+            trail.is_hidden |= self.hides_deletion(trail, entry, &record)?;
+            let origin = record.places().origin();
+            if !origin.path.is_empty() {
+                trail.deleted_path = Some(origin.path.to_owned());
             }
-            trail.add_origin(&record.recycled_from)?;
-            trail.saved_into = record.saved_into;
+            trail.add_origin(origin.folders)?;
+            trail.saved_into = origin.saved_into.to_vec();
         }
         trail.chain.push(entry);
         if let Some(with_origin) = &mut trail.with_origin {
@@ -313,7 +308,8 @@ impl<'a> Sight<'a> {
         // A bin that is itself recycled may get a number after its name.
         trail.is_bin =
             can_be_bin && (name == BIN || (trail.is_bin && super::origin::is_bin_name(name)));
-        trail.is_too_old |= trail.is_bin && self.since() == PRESENT_ONLY;
+        let is_visitor = self.since() == PRESENT_ONLY;
+        trail.is_hidden |= trail.is_bin && is_visitor;
         Ok(())
     }
 
@@ -325,26 +321,23 @@ impl<'a> Sight<'a> {
         name: &str,
         at: u64,
     ) -> Result<ByIdRecord, StateError> {
-        let record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
+        let mut record = read::get(self.state, &ByIdKey { entry })?.unwrap_or_default();
         let Some(&parent) = bin.chain.last().filter(|_| at != 0) else { return Ok(record) };
         let name = TerminatedName(name.to_owned());
         let instant = HistoryKey { parent, name, until: Descending(at) };
         let next = read::rows_before(self.state, &instant).next().transpose()?;
-        Ok(match next.filter(|(key, _)| key.parent == parent && key.name.0 == instant.name.0) {
-            Some((_, then)) if !then.recycled_as.is_empty() => ByIdRecord {
-                recycled_from: then.recycled_from,
-                recycled_as: then.recycled_as,
-                deleted_at: then.deleted_at,
-                ..record
-            },
-            Some(_) | None => record,
-        })
+        let next = next.filter(|(key, _)| key.parent == parent && key.name.0 == instant.name.0);
+        if let Some((_, then)) = next.filter(|(_, then)| !then.recycled_as.is_empty()) {
+            record.deleted_at = then.deleted_at;
+            record.places_mut().set_origin(then.recycled_from, then.recycled_as);
+        }
+        Ok(record)
     }
 
     pub(super) fn judged(&self, trail: Trail) -> Trail {
         let rights = trail.in_all_places(|chain| charged_rights_at(self.state, self.reach, chain));
         let rights = trail.former.iter().fold(rights, |all, former| all & left_by(former.rights));
-        Trail { rights: if trail.is_too_old { 0 } else { rights }, ..trail }
+        Trail { rights: if trail.is_hidden { 0 } else { rights }, ..trail }
     }
 
     /// Resolves a path for the caller. An entry counts as missing unless the caller has one of the

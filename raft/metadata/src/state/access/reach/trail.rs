@@ -24,8 +24,8 @@ pub(crate) struct Trail {
     /// The instant at which the entry is viewed, or 0 for the present.
     pub(super) at: u64,
     pub(super) is_bin: bool,
-    /// True if the entry was deleted before the earliest time that the caller may see.
-    pub(super) is_too_old: bool,
+    /// True if the entry and all below it are hidden, whatever rights its places give.
+    pub(super) is_hidden: bool,
     /// For a past entry, its trails in the places that the base of its path has left since `at`.
     pub(super) former: Vec<Trail>,
 }
@@ -49,7 +49,7 @@ impl Trail {
         saved_into: Vec::new(),
         at: 0,
         is_bin: false,
-        is_too_old: false,
+        is_hidden: false,
         former: Vec::new(),
     };
 
@@ -87,7 +87,7 @@ impl Trail {
             if with_origin.len() + place.len() > limits::JUDGED_FOLDERS_MAX
                 || self.place_ends.len() >= limits::JUDGED_PLACES_MAX
             {
-                self.is_too_old = true;
+                self.is_hidden = true;
                 break;
             }
             if number > 0 || is_nested {

@@ -4,10 +4,10 @@ use skep_placement::ids::EntryId;
 
 use super::{BinOrigin, former_origins, joined, may_be_bin};
 use crate::keys::ByIdKey;
-use crate::level::Level;
 use crate::state::files::path::Located;
 use crate::state::files::tree;
 use crate::state::lineage;
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::Stop;
 use crate::state::transaction::Transaction;
 use crate::store::StateError;
@@ -52,7 +52,7 @@ pub(crate) fn inherit_from(
     member: &Located,
     source: EntryId,
 ) -> Result<(), Stop> {
-    if transaction.level() < Level::TWO
+    if !transaction.follows(PastRule::RESTORES_KEEP_IDS)
         && may_be_bin(folder)
         && lineage::are_related(&source.0, &member.entry.0)
         && transaction.get(&ByIdKey { entry: source })?.is_some()
@@ -96,7 +96,7 @@ fn has_former_bin_moved(
             EntryId::try_from(record.parent.as_ref()).ok().filter(|_| key.entry != bin)
         {
             record = transaction.get(&ByIdKey { entry: parent })?.unwrap_or_default();
-            if record.former_places.iter().any(|place| place.left_at > since) {
+            if record.places().has_moved_since(since) {
                 return Ok(true);
             }
         }
@@ -113,8 +113,8 @@ impl BinOrigin {
     ) -> Result<Self, Stop> {
         let mut origin = Self { recycled_at: 0, ..Self::of(transaction, entry, bin)? };
         let (_, predecessor) = tree::by_id(transaction, entry)?;
-        if !predecessor.recycled_from.is_empty() {
-            origin.folders = predecessor.recycled_from;
+        if !predecessor.places().origin().folders.is_empty() {
+            origin.folders = predecessor.places().origin().folders.to_vec();
         }
         Ok(origin)
     }
