@@ -17,6 +17,8 @@ use bytes::Bytes;
 
 pub use memory::MemoryStore;
 
+use crate::level::Level;
+
 /// A column family: a part of the state with its own storage settings. The numbers and names are
 /// stored on disk and must never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -115,6 +117,11 @@ pub trait ReadState: Send + Sync {
     /// Counts work in memory that is as expensive as this number of reads. Only the state that
     /// commands read counts it, towards their limit and their account's pause.
     fn charge(&self, _reads: usize) {}
+
+    /// Returns the level at which a command reads this state, or `None` outside of commands.
+    fn command_level(&self) -> Option<Level> {
+        None
+    }
 
     /// Frees what this snapshot has cached, and caches little from now on.
     fn shrink_cache(&self) {}

@@ -74,6 +74,8 @@ mod multipart;
 mod never_visible;
 #[path = "state_machine/buckets/object_keys.rs"]
 mod object_keys;
+#[path = "state_machine/past/old_moves.rs"]
+mod old_moves;
 #[path = "state_machine/machines/operator.rs"]
 mod operator;
 #[path = "state_machine/past/origin_files.rs"]

@@ -175,7 +175,9 @@ impl OpenRoom {
         let mut page = caller.service().query_people(self.datasource, what).await?;
         *caller = caller.refreshed(&caller.context().continued()).await?;
         let Self { since, periods, .. } = self.reopen(caller).await?;
-        let is_shown = |it: &MessageRecord| it.stamp > since && periods.shows(it.stamp);
+        let is_shown = |it: &MessageRecord| {
+            it.stamp > since && periods.shows_from(it.stamp, it.author.as_ref())
+        };
         if (since > self.since || periods != self.periods) && !page.messages.iter().all(is_shown) {
             // The caller is now allowed less of the history than when the room was opened, so fail
             // and make the client open the room again.

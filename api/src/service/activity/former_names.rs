@@ -48,7 +48,7 @@ impl NamedEntry {
     pub(super) fn effect_at(&self, stamp: u64) -> MoveEffect {
         let (before, after) = self.around(stamp);
         let was_recycled = before.map(|before| before.is_recycled);
-        // Moves below level 5 left no period. Of those, only the last one can be told.
+        // Old logs have no period for a rename. Of such moves, only the last one can be told.
         let is_last = stamp == self.found.entry.changed_at;
         let is_recycled = match after {
             Some(after) if self.periods.iter().any(|it| it.until == stamp) => after.is_recycled,

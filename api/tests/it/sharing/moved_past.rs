@@ -5,12 +5,10 @@ mod comments;
 mod reopened;
 
 use serde_json::{Value, json};
-use skep_api::app::AppOptions;
 use skep_api::service::paths::instant;
-use skep_metadata::level::Level;
 
 use super::{Office, PLAN, PLANS};
-use crate::harness::{Node, TestResponse, now_micros};
+use crate::harness::{TestResponse, now_micros};
 use crate::jobs;
 use crate::people_fixtures::{Person, column, text_of};
 
@@ -226,22 +224,6 @@ async fn restores_and_undo_work_on_a_moved_file_without_its_hidden_versions() {
     for path in [file.as_str(), moved] {
         assert_eq!(office.send(bob, "GET", &format!("/dav/{path}?at={before}")).await.status, 404);
     }
-    worker.stop().await;
-    office.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_moves_from_level_5_on_hide_the_past() {
-    let office = Office::on(Node::start_at_level(Level::FOUR, AppOptions::default()).await).await;
-    let worker = office.node.start_worker();
-    office.save(PLAN, "redacted").await;
-    office.relocate(PLAN, OPEN).await;
-    office.node.raise_level().await;
-    assert_eq!(texts(&office, &office.bob, OPEN).await, ["redacted", "the plan"]);
-    office.write(PLAN, "the next plan").await;
-    office.save(PLAN, "redacted").await;
-    office.relocate(PLAN, "common-files/next").await;
-    assert_eq!(texts(&office, &office.bob, "common-files/next").await, ["redacted"]);
     worker.stop().await;
     office.close().await;
 }

@@ -16,8 +16,8 @@ use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::people_query::What;
 use crate::wire::meta::v1::{
-    FileRead, FoundRoom, InboxQuery, MessagesQuery, NamePeriod, NoticeRecord, PeopleAnswer,
-    PeopleQuery, RecentQuery, Stay,
+    FileRead, FoundRoom, InboxQuery, MessageRecord, MessagesQuery, NamePeriod, NoticeRecord,
+    PeopleAnswer, PeopleQuery, RecentQuery, Stay,
 };
 
 /// Answers a query. A malformed one finds nothing.
@@ -88,16 +88,18 @@ fn messages(state: &dyn ReadState, query: &MessagesQuery) -> Result<PeopleAnswer
         answer.read_until = read::get(state, &ReadMarkKey { room, user })?.unwrap_or(0);
     }
     let most = limits::MESSAGES_PAGE + 1;
-    let is_shown = |stamp: Stamp| query.periods.as_ref().is_none_or(|it| it.shows(stamp.0));
+    let is_shown = |it: &MessageRecord| {
+        query.periods.as_ref().is_none_or(|past| past.shows_from(it.stamp, it.author.as_ref()))
+    };
     if let Some(stamp) = query.after.map(Stamp) {
         let rows = read::rows_after(state, &[&room], &MessageKey { room, stamp });
-        let rows = rows.filter(|row| !row.as_ref().is_ok_and(|(key, _)| !is_shown(key.stamp)));
+        let rows = rows.filter(|row| !row.as_ref().is_ok_and(|(_, message)| !is_shown(message)));
         for row in rows.take(most) {
             answer.messages.push(row?.1);
         }
         let after = DeletedMessageKey { room, stamp };
         let rows = read::rows_after(state, &[&room], &after);
-        let rows = rows.filter(|row| !row.as_ref().is_ok_and(|(key, _)| !is_shown(key.stamp)));
+        let rows = rows.filter(|row| !row.as_ref().is_ok_and(|(_, message)| !is_shown(message)));
         for row in rows.take(most) {
             answer.messages.push(row?.1);
         }
@@ -109,7 +111,7 @@ fn messages(state: &dyn ReadState, query: &MessagesQuery) -> Result<PeopleAnswer
             if key.room != room || answer.messages.len() == most {
                 break;
             }
-            answer.messages.extend(is_shown(key.stamp).then_some(message));
+            answer.messages.extend(is_shown(&message).then_some(message));
         }
     }
     answer.more = answer.messages.len() > limits::MESSAGES_PAGE;

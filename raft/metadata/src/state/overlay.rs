@@ -20,6 +20,7 @@ use skep_placement::ids::EntryId;
 
 use self::merge::merged;
 use crate::keys::{Counter, CounterKey, StateKey, SumsKey, TotalsKey};
+use crate::level::Level;
 use crate::state::cache_misses::CacheMisses;
 use crate::state::decoded::Decoded;
 use crate::state::limits;
@@ -41,6 +42,7 @@ pub(crate) struct ChangedRow {
 /// A snapshot with pending changes and an undo log.
 pub(crate) struct Overlay<'a> {
     base: &'a dyn ReadState,
+    pub(crate) level: Option<Level>,
     changes: Changes,
     undo: Vec<((Family, Bytes), PreviousChange)>,
     /// The size of the encoded rows written since the last savepoint.
@@ -62,6 +64,7 @@ impl<'a> Overlay<'a> {
     pub(crate) fn over(base: &'a dyn ReadState) -> Self {
         Self {
             base,
+            level: None,
             changes: Changes::new(),
             undo: Vec::with_capacity(UNDO_ROWS),
             written_bytes: 0,
@@ -241,6 +244,10 @@ fn encoded(record: impl Message) -> Bytes {
 }
 
 impl ReadState for Overlay<'_> {
+    fn command_level(&self) -> Option<Level> {
+        self.level
+    }
+
     fn charge(&self, reads: usize) {
         self.reads.fetch_add(reads, Relaxed);
     }

@@ -54,10 +54,12 @@ impl<'a> Transaction<'a> {
         if let Some(totals) = read::get(state, &TotalsKey {})? {
             overlay.totals.hold((), totals);
         }
+        let level = Level::of(state)?;
+        overlay.level = Some(level);
         Ok(Self {
             overlay,
             kind,
-            level: Level::of(state)?,
+            level,
             position,
             stamp,
             clock: 0,
@@ -88,6 +90,7 @@ impl<'a> Transaction<'a> {
     pub(crate) fn raise_level(&mut self, level: Level) {
         if level > self.level {
             self.level = level;
+            self.overlay.level = Some(level);
             self.put(&FormatKey {}, &level.state_format());
             self.keep();
         }

@@ -357,7 +357,10 @@ fn foreign_places(
         for (_, next) in rows.iter().skip(1) {
             // If the place is not known exactly, the default stands for one that nobody reads.
             let stay = stays.iter().find(|stay| stay.left_at >= next.created_at);
-            let stay = stay.filter(|stay| stay.passed.is_empty()).cloned().unwrap_or_default();
+            let stay = stay
+                .filter(|it| it.passed.is_empty() && !it.is_inferred)
+                .cloned()
+                .unwrap_or_default();
             places.push((stay.datasource != 0 || stay.folders != here).then(|| Box::new(stay)));
         }
     }

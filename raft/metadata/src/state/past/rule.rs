@@ -3,6 +3,7 @@
 
 use crate::level::Level;
 use crate::state::transaction::Transaction;
+use crate::store::{ReadState, StateError};
 
 /// A rule, and the level from which it holds.
 #[derive(Clone, Copy)]
@@ -35,6 +36,13 @@ impl PastRule {
     pub(crate) const MOVES_RECORD_STAYS: Self = Self(Level::FIVE);
     /// The path of a deleted entry keeps its restrictions for good.
     pub(crate) const DELETIONS_CLOSE_NAMES: Self = Self(Level::FIVE);
+    /// The former places of moves that recorded no stay count as stays.
+    pub(crate) const OLD_MOVES_COUNT: Self = Self(Level::SIX);
+
+    /// Like [`Transaction::follows`], for code that queries use too.
+    pub(crate) fn holds_in(self, state: &dyn ReadState) -> Result<bool, StateError> {
+        Ok(state.command_level().map_or_else(|| Level::of(state), Ok)? >= self.0)
+    }
 }
 
 impl Transaction<'_> {

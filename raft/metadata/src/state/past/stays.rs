@@ -1,15 +1,20 @@
 //! Records the *stays* of an entry: the places that it has had, and until when. They decide who
-//! reads its past. Moves below level 5 left none, so they count as part of the next stay.
+//! reads its past. Those of the moves in old logs are `inferred`.
 //!
 //! Invariant: the stays cover the whole time up to the last move, in order. When they no longer fit
 //! into a record, the oldest are merged, which never gives them another reader.
+
+mod inferred;
 
 use bytes::Bytes;
 use prost::Message;
 use skep_placement::ids::{EntryId, RecordId};
 
+pub(crate) use inferred::UNKNOWN_DATASOURCE;
+
 use super::bin_role;
 use super::rule::PastRule;
+use crate::state::access::reach::origin;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage};
 use crate::store::{ReadState, StateError};
@@ -29,7 +34,14 @@ pub(crate) struct Itinerary {
 
 impl Itinerary {
     pub(crate) fn of(state: &dyn ReadState, entry: EntryId) -> Result<Self, StateError> {
-        Self::along(state, &bin_role::records_upward(state, entry)?)
+        let records = bin_role::records_upward(state, entry)?;
+        let mut places = Self::along(state, &records)?;
+        if let Some(own) = records.first() {
+            let mut stays = places.inferred(state, entry, own)?;
+            stays.append(&mut places.stays);
+            places.stays = stays;
+        }
+        Ok(places)
     }
 
     /// Returns the stays to store for an entry that this command takes from its place.
@@ -74,8 +86,12 @@ impl Itinerary {
         for (depth, folder) in (1..records.len()).rev().zip(records.iter().skip(1)) {
             let arrived_at = stays.last().map_or(own.created_at, |it| it.left_at.saturating_add(1));
             for stay in folder.places().stays()?.iter().filter(|it| it.left_at >= arrived_at) {
-                let stay =
-                    Stay { arrived_at: present.arrived_at, ..stay.with_rest(&present, depth) };
+                // An entry infers its own stays, because it may have come into the folder later.
+                if stay.is_inferred && stay.left_at <= stay.arrived_at {
+                    continue;
+                }
+                let mut stay = stay.with_rest(&present, depth);
+                (stay.arrived_at, stay.is_inferred) = (present.arrived_at, false);
                 state.charge(stay.encoded_len() / limits::BYTES_PER_READ);
                 stays.push(stay);
             }
@@ -117,6 +133,10 @@ impl Stay {
     /// Returns the position of the folder of a lineage.
     pub(crate) fn depth_of(&self, folder: &[u8]) -> Option<usize> {
         self.folders.iter().position(|it| lineage::are_related(it, folder))
+    }
+
+    pub(crate) fn is_in_bin(&self) -> bool {
+        self.names.iter().rev().skip(1).any(|name| origin::is_bin_name(name))
     }
 
     /// Returns true if merged stays may have been in a folder.
@@ -166,9 +186,10 @@ pub(super) fn bounded(mut stays: Vec<Stay>) -> Vec<Stay> {
     let newer = stays.split_off(older);
     let left_at = stays.last().map_or(0, |last| last.left_at);
     let arrived_at = stays.iter().map(|stay| stay.arrived_at).max().unwrap_or(0);
+    let is_inferred = stays.iter().any(|stay| stay.is_inferred);
     let mut merged = Vec::new();
     for stay in stays {
-        merge(&mut merged, Stay { left_at, arrived_at, ..stay });
+        merge(&mut merged, Stay { left_at, arrived_at, is_inferred, ..stay });
     }
     merged.extend(newer);
     merged

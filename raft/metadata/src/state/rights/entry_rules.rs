@@ -52,6 +52,10 @@ pub fn passes_all(tests: &[EntryTest], entry: &Entry, names: &[String]) -> bool 
 }
 
 impl EntryRule {
+    pub(crate) fn tests_path(&self) -> bool {
+        self.tests.iter().any(|test| test.property() == EntryProperty::Path)
+    }
+
     /// Returns the rights that the rule takes from an entry, which was read with its notes.
     #[must_use]
     pub fn denied_on(&self, found: &LocateAnswer) -> u32 {

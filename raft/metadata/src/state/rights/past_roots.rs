@@ -6,6 +6,7 @@ use skep_placement::ids::DatasourceId;
 
 use super::layers::Evaluation;
 use super::{Facts, Identity, Principal, workspaces_of};
+use crate::level::Level;
 use crate::state::limits;
 use crate::store::StateError;
 use crate::system_view::SystemView;
@@ -24,6 +25,9 @@ pub fn past_roots(
 ) -> Result<PastRoots, StateError> {
     let mut readable = PastRoots::default();
     let Ok(principal) = Principal::of(view, who)? else { return Ok(readable) };
+    if who.scopes.is_empty() && view.level()? >= Level::SIX {
+        readable.reader = who.user.0.to_vec().into();
+    }
     let evaluation = Evaluation::new(view, &principal, &who.scopes, facts)?;
     let mut workspaces = workspaces_of(view, who, facts)?;
     workspaces.sort_by_key(|workspace| workspace.scope() != WorkspaceScope::Admin);

@@ -14,7 +14,7 @@ use crate::state::files::path::{self, Located};
 use crate::state::rights::bits;
 use crate::state::{limits, lineage, read};
 use crate::store::{ReadState, StateError};
-use crate::wire::meta::v1::{EntryProperty, EntryRule, FormerPlace, Layer, Reach};
+use crate::wire::meta::v1::{EntryRule, FormerPlace, Layer, Reach};
 
 /// Returns the stamp at which a share's root last left a location that is more restricted for the
 /// caller than its present one, if it was ever in one.
@@ -43,10 +43,9 @@ fn is_stricter(reach: &Reach, former: &[EntryId], present: &[EntryId]) -> bool {
     let is_lifted_layer =
         |layer: &Layer| judge(layer, present).0 & !judge(layer, former).0 & bits::READING != 0;
     let is_lifted_rule = |rule: &EntryRule| {
-        let tests_path = rule.tests.iter().any(|test| test.property() == EntryProperty::Path);
         rule.denied & bits::READING != 0
             && is_within(former, &rule.within)
-            && (tests_path || !is_within(present, &rule.within))
+            && (rule.tests_path() || !is_within(present, &rule.within))
     };
     rights_at(reach, former) & bits::READ == 0
         || reach.layers.iter().any(is_lifted_layer)
@@ -152,7 +151,7 @@ pub(super) fn collect(
 }
 
 /// Returns the places of an entry's predecessors in other datasources, and then its own.
-fn collect_all(
+pub(crate) fn collect_all(
     state: &dyn ReadState,
     entry: EntryId,
     chain: &[EntryId],
@@ -175,7 +174,7 @@ fn collect_all(
 }
 
 /// Returns the folders that led to a place, from the top. The first ones may be missing.
-pub(super) fn ancestors(place: &FormerPlace) -> impl Iterator<Item = EntryId> {
+pub(crate) fn ancestors(place: &FormerPlace) -> impl Iterator<Item = EntryId> {
     place.ancestors.as_chunks().0.iter().copied().map(EntryId)
 }
 

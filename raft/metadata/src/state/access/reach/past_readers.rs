@@ -9,15 +9,15 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
-use super::{Sight, Trail, in_force, origin, rights_at};
+use super::{Sight, Trail, in_force, rights_at};
 use crate::keys::{ByIdKey, Descending, StampKey, VersionKey};
 use crate::state::files::tree::bytes_of;
-use crate::state::past::stays::Itinerary;
+use crate::state::past::stays::{Itinerary, UNKNOWN_DATASOURCE};
 use crate::state::rights::bits;
 use crate::state::{limits, lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
-    ByIdRecord, CurrentRecord, EntryKind, PastPeriod, PastPeriods, PastRoot, Reach, Stay,
+    Actor, ByIdRecord, CurrentRecord, EntryKind, PastPeriod, PastPeriods, PastRoot, Reach, Stay,
     VersionRecord,
 };
 
@@ -25,6 +25,8 @@ use crate::wire::meta::v1::{
 pub(crate) struct MovedPast<'a> {
     sight: Sight<'a>,
     reach: &'a Reach,
+    /// The caller's id, or an empty one if it gives no rights to what they wrote.
+    reader: &'a Bytes,
     entry: EntryId,
     places: Itinerary,
     /// Those of the caller's roots that the entry has been in.
@@ -89,7 +91,8 @@ impl<'a> Sight<'a> {
                 shares.push((share, since));
             }
         }
-        Ok(Some(MovedPast { sight: *self, reach, entry, places, roots, shares, since }))
+        let reader = &readable.reader;
+        Ok(Some(MovedPast { sight: *self, reach, reader, entry, places, roots, shares, since }))
     }
 
     /// Returns the periods of an entry's past. There are none if it has never moved.
@@ -98,7 +101,7 @@ impl<'a> Sight<'a> {
             return past.periods(&read::expect(self.state, &ByIdKey { entry })?);
         }
         let has_moved = !Itinerary::of(self.state, entry)?.stays.is_empty();
-        let whole = PastPeriod { until: u64::MAX, since: self.since_of(entry)? };
+        let whole = PastPeriod::last(self.since_of(entry)?);
         Ok(PastPeriods { periods: Vec::from_iter(has_moved.then_some(whole)), closed: Vec::new() })
     }
 
@@ -149,7 +152,7 @@ impl MovedPast<'_> {
         }
         let ends = periods.periods.iter().map(|period| period.until.saturating_add(1));
         let mut stamps = ends.filter(|it| (earliest..=latest).contains(it)).chain([earliest]);
-        Ok(stamps.all(|stamp| periods.shows(stamp)))
+        Ok(stamps.all(|stamp| periods.shows_from(stamp, version.author.as_ref())))
     }
 
     fn periods(&self, record: &ByIdRecord) -> Result<PastPeriods, StateError> {
@@ -176,18 +179,29 @@ impl MovedPast<'_> {
         let mut periods: Vec<PastPeriod> = Vec::new();
         for stay in &self.places.stays {
             let mut since = self.since_in(stay, record, needs)?;
-            // In a recycle bin, the restrictions of the place before it still applied.
-            if stay.names.iter().rev().skip(1).any(|name| origin::is_bin_name(name))
-                && periods.last().is_some_and(|before| before.since == u64::MAX)
+            let mut author = Bytes::new();
+            if since == u64::MAX && stay.datasource == UNKNOWN_DATASOURCE && !self.reader.is_empty()
             {
+                since = self.since;
+                author.clone_from(self.reader);
+            }
+            // In a recycle bin, the restrictions of the place before it still applied.
+            if stay.is_in_bin() && periods.last().is_some_and(|before| before.since == u64::MAX) {
                 since = u64::MAX;
             }
-            match periods.last_mut().filter(|merged| merged.until >= stay.left_at) {
-                Some(merged) => merged.since = merged.since.max(since),
-                None => periods.push(PastPeriod { until: stay.left_at, since }),
+            if periods.last().is_none_or(|last| last.until < stay.left_at) {
+                periods.push(PastPeriod { until: stay.left_at, ..PastPeriod::default() });
+            }
+            // An inferred stay may also have been the true place in any earlier period.
+            let affected = if stay.is_inferred && !stay.is_in_bin() { usize::MAX } else { 1 };
+            for period in periods.iter_mut().rev().take(affected) {
+                period.since = period.since.max(since);
+                if !author.is_empty() {
+                    period.author.clone_from(&author);
+                }
             }
         }
-        periods.push(PastPeriod { until: u64::MAX, since: self.since });
+        periods.push(PastPeriod::last(self.since));
         Ok(PastPeriods { periods, closed: Vec::new() })
     }
 
@@ -201,9 +215,11 @@ impl MovedPast<'_> {
                 since = since.min(*hidden_until);
             }
         }
-        for root in self.roots.iter().filter(|root| root.datasources.contains(&stay.datasource)) {
+        let is_unknown = stay.datasource == UNKNOWN_DATASOURCE;
+        for root in &self.roots {
             if let Some(depth) = depth_in(stay, self.entry, &root.entry)
-                && (root.home.is_empty() || stay.names.get(depth) == Some(&root.home))
+                && (root.holds(stay, depth)
+                    || is_unknown && self.places.proves_root(root, stay, depth))
                 && let Some(reach) = &root.reach
                 && !self.was_in_namesake(root, stay, depth)?
                 && self.rights_in(reach, stay, record)? & needs == needs
@@ -241,7 +257,10 @@ impl MovedPast<'_> {
             return Ok(None);
         }
         let now = Itinerary::of(self.sight.state, id)?.present;
-        Ok(Some(Stay { passed: stay.passed.clone(), ..now }.with_rest(stay, depth)))
+        Ok(Some(
+            Stay { passed: stay.passed.clone(), is_inferred: stay.is_inferred, ..now }
+                .with_rest(stay, depth),
+        ))
     }
 
     /// Returns the rights to read and download that a reach gives at a place.
@@ -268,6 +287,10 @@ impl MovedPast<'_> {
             let rules = reach.entry_rules.iter().map(|rule| !rule.denied);
             rights = rows.chain(rules).fold(rights, |all, left| all & left);
         }
+        if place.is_inferred && place.names.iter().any(String::is_empty) {
+            let rules = reach.entry_rules.iter().filter(|rule| rule.tests_path());
+            rights = rules.fold(rights, |all, rule| all & !rule.denied);
+        }
         if !reach.entry_rules.is_empty() {
             let path = format!("/{}", place.names.join("/"));
             let trail = Trail { chain, ..Trail::UNRESTRICTED };
@@ -292,12 +315,33 @@ fn depth_in(place: &Stay, entry: EntryId, root: &[u8]) -> Option<usize> {
         .or_else(|| lineage::are_related(root, &entry.0).then_some(place.folders.len()))
 }
 
+impl PastRoot {
+    /// Returns true if a stay was in this root, given that it has the root's folder at `depth`.
+    pub(crate) fn holds(&self, stay: &Stay, depth: usize) -> bool {
+        self.datasources.contains(&stay.datasource)
+            && (self.home.is_empty() || stay.names.get(depth) == Some(&self.home))
+    }
+}
+
+impl PastPeriod {
+    fn last(since: u64) -> Self {
+        Self { until: u64::MAX, since, author: Bytes::new() }
+    }
+}
+
 impl PastPeriods {
     /// Returns true if the caller may see what ended, or was written, at a stamp.
     #[must_use]
     pub fn shows(&self, stamp: u64) -> bool {
+        self.shows_from(stamp, None)
+    }
+
+    /// Like [`Self::shows`], for a version or comment that has an author.
+    #[must_use]
+    pub fn shows_from(&self, stamp: u64, author: Option<&Actor>) -> bool {
+        let admits = |only: &Bytes| only.is_empty() || author.is_some_and(|it| it.user == *only);
         let period = self.periods.iter().find(|period| stamp <= period.until);
-        period.is_none_or(|period| stamp > period.since)
+        period.is_none_or(|period| stamp > period.since && admits(&period.author))
             && !self.closed.iter().any(|closed| (closed.from..=closed.until).contains(&stamp))
     }
 }
