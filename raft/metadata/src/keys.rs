@@ -82,6 +82,7 @@ pub use files::chat::{
 };
 pub use files::current::CurrentKey;
 pub use files::entry_meta::EntryMetaKey;
+pub use files::lineage::{LineageKey, RelativeKey};
 pub use files::lock::{LockBelowKey, LockByAccountKey, LockExpiryKey, LockKey};
 pub use files::meta_value::MetaValueKey;
 pub use files::namespace::{NamespaceKey, RemovedNamespaceKey};
@@ -275,6 +276,8 @@ pub enum KeyKind {
     HiddenExpiry = 226,
     Abandoned = 227,
     ClosedName = 212,
+    Lineage = 213,
+    Relative = 214,
     RootRules = 244,
     Kept = 245,
     FormerRows = 246,

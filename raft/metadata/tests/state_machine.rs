@@ -54,6 +54,8 @@ mod instances;
 mod level1_planner;
 #[path = "state_machine/machines/levels.rs"]
 mod levels;
+#[path = "state_machine/access/lineages.rs"]
+mod lineages;
 #[path = "state_machine/access/listings.rs"]
 mod listings;
 #[path = "state_machine/lock_steps.rs"]

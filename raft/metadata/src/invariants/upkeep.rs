@@ -8,11 +8,11 @@ use skep_placement::ids::{EntryId, RecordId};
 use super::InvariantChecker;
 use crate::keys::{
     AppliedIndexKey, AuditKey, ByIdKey, ChangeKey, CurrentKey, FeedBeginKey, FolderNameKey,
-    GoneKey, HistoryHorizonKey, HistoryKey, IdempotentExpiryKey, IdempotentKey, ReapKey,
-    RecycledKey, RootWithinKey, StampKey, SumsKey,
+    GoneKey, HistoryHorizonKey, HistoryKey, IdempotentExpiryKey, IdempotentKey, LineageKey,
+    ReapKey, RecycledKey, RelativeKey, RootWithinKey, StampKey, SumsKey, TrailingName,
 };
 use crate::state::files::path;
-use crate::state::read;
+use crate::state::{lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{ByIdRecord, ChangeKind, EntryKind, IdempotentRecord};
 
@@ -26,11 +26,33 @@ impl InvariantChecker<'_> {
         let stamp = read::get(self.state, &StampKey {})?.unwrap_or(0);
         self.reaping(&by_id)?;
         self.bins(&by_id)?;
+        self.lineages(&by_id)?;
         self.roots()?;
         self.feed(stamp)?;
         self.gone_names()?;
         self.audit(stamp)?;
         self.repeatable(stamp)
+    }
+
+    /// Checks that the index of a lineage has its linked entries, and no others.
+    fn lineages(&mut self, by_id: &BTreeMap<EntryId, ByIdRecord>) -> Result<(), StateError> {
+        let mut rows: BTreeMap<_, _> = self.all::<RelativeKey>()?.into_iter().collect();
+        for (LineageKey { lineage }, next) in self.all::<LineageKey>()? {
+            let all = by_id.range(EntryId(lineage::successor(&lineage, [0; 16]))..);
+            let mut all = all.take_while(|(entry, _)| entry.0.starts_with(&lineage)).peekable();
+            self.ensure(all.peek().is_some(), || format!("the lineage {lineage:02x?} is empty"));
+            for (entry, record) in all.filter(|(_, record)| record.unlinked_at == 0) {
+                let Ok(parent) = EntryId::try_from(record.parent.as_ref()) else { continue };
+                let name = TrailingName(record.name.clone());
+                let row = rows.remove(&RelativeKey { lineage, parent, name });
+                let is_pending = !next.is_empty() && next[..] <= entry.0[..];
+                self.ensure(row.map_or(is_pending, |id| id == entry.0[..]), || {
+                    format!("the index of its lineage lacks entry {entry}")
+                });
+            }
+        }
+        self.ensure(rows.is_empty(), || format!("the index of lineages has stale rows: {rows:?}"));
+        Ok(())
     }
 
     /// Checks that permanently deleted entries are queued for reaping, and that linked ones are

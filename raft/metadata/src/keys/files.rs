@@ -5,6 +5,7 @@ pub(super) mod charged;
 pub(super) mod chat;
 pub(super) mod current;
 pub(super) mod entry_meta;
+pub(super) mod lineage;
 pub(super) mod lock;
 pub(super) mod meta_value;
 pub(super) mod namespace;

@@ -352,6 +352,14 @@ fn the_key_of_a_closed_name_is_frozen() {
 }
 
 #[test]
+fn the_keys_of_a_lineage_are_frozen() {
+    let lineage = [2; 10];
+    assert_eq!(hex(&LineageKey { lineage }), format!("d5{}", "02".repeat(10)));
+    let key = RelativeKey { lineage, parent: EntryId([1; 16]), name: TrailingName("f".into()) };
+    assert_eq!(hex(&key), format!("d6{}{}66", "02".repeat(10), "01".repeat(16)));
+}
+
+#[test]
 fn the_keys_of_virus_scanning_are_frozen() {
     assert_eq!(hex(&ScannerKey {}), "bc");
     assert_eq!(hex(&ScanProgressKey {}), "bd");

@@ -49,8 +49,8 @@ pub(super) fn leaving(
     };
     let mut answer = LeavingAnswer::default();
     for named in query.restricted.iter().filter_map(parsed) {
-        for row in lineage::relatives(state, named) {
-            let entry = row?.0.entry;
+        for entry in lineage::index::below(state, named, |it| folders.contains(&it))? {
+            let entry = entry?;
             answer.leaving.extend(is_below(entry)?.then(|| bytes_of(entry)));
         }
     }

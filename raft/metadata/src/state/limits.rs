@@ -379,6 +379,10 @@ pub(crate) const TEAMS_OF_ONE_OWNER_MAX: usize = ROLES_PER_USER_MAX / 2;
 pub(crate) const FORMER_PLACES_BYTES_MAX: usize = 1_024;
 /// The maximum size of the stays in an entry's record, beyond which the oldest are merged.
 pub(crate) const STAYS_BYTES_MAX: usize = 4_096;
+/// The number of a lineage's entries that one step adds to its index.
+pub(crate) const RELATIVES_PER_STEP: usize = 128;
+/// The number of a lineage's entries that are read to spare an empty folder its inspection.
+pub(crate) const RELATIVES_READ_MIN: u64 = 8;
 /// The maximum number of merged stays in an entry's record.
 pub(crate) const MERGED_STAYS_MAX: usize = 8;
 /// The maximum number of folders that a merged stay names.

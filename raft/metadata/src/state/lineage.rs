@@ -8,6 +8,8 @@
 //! lineage. Rules are matched by prefix instead of being copied to the successor, so this also
 //! holds for a rule that is added during or after the restore or move.
 
+pub(crate) mod index;
+
 use skep_placement::ids::EntryId;
 
 use crate::keys::ByIdKey;
@@ -18,6 +20,9 @@ use crate::wire::meta::v1::ByIdRecord;
 /// The length of the id prefix that identifies a lineage. The prefix has 74 random bits, and the
 /// remaining 48 bits distinguish the successors.
 const LINEAGE_BYTES: usize = 10;
+
+/// The id prefix that identifies a lineage.
+pub type Lineage = [u8; LINEAGE_BYTES];
 
 /// Returns the id prefix shared by all entries of a lineage (its *relatives*). An id that starts
 /// like that of the tree's root has no relatives, and is returned whole.
@@ -47,7 +52,7 @@ pub(crate) fn relatives(
     state: &dyn ReadState,
     entry: EntryId,
 ) -> impl Iterator<Item = Result<(ByIdKey, ByIdRecord), StateError>> {
-    match <[u8; LINEAGE_BYTES]>::try_from(of(&entry.0)) {
+    match Lineage::try_from(of(&entry.0)) {
         Ok(lineage) => read::rows::<ByIdKey>(state, &[&lineage], Direction::Forward),
         Err(_whole_id) => read::rows::<ByIdKey>(state, &[&entry], Direction::Forward),
     }

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use skep_metadata::apply::apply_batch;
-use skep_metadata::keys::{AnswerPageKey, KeyKind, StateKey};
+use skep_metadata::keys::{AnswerPageKey, KeyKind, LineageKey, StateKey};
 use skep_metadata::level::Level;
 use skep_metadata::state::ApplyPosition;
 use skep_metadata::store::{Direction, Family, ReadState, Rows, StateError};
@@ -16,7 +16,7 @@ use skep_metadata::wire::meta::v1::{
     SetMeta, StatQuery, answer, command, new_content, outcome, query, tree_command,
 };
 
-use super::group::{Group, delete_of, id, path, put_of, rename_of, tree};
+use super::group::{Group, delete_of, entry_id, id, path, put_of, rename_of, tree};
 
 const EXPECTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/state_machine/row_counts.txt");
 
@@ -60,6 +60,9 @@ fn listed(kinds: impl Iterator<Item = u8>) -> String {
         if number == AnswerPageKey::NUMBER {
             return "AnswerPage".to_owned();
         }
+        if number == LineageKey::NUMBER {
+            return "Lineage".to_owned();
+        }
         let kind = known.as_flattened().iter().find(|kind| kind.number() == number);
         kind.map_or_else(|| number.to_string(), |kind| format!("{kind:?}"))
     };
@@ -99,7 +102,13 @@ fn small_changes_touch_the_listed_rows() {
     let Some(outcome::What::SessionOpened(opened)) = opened.what else { panic!("{opened:?}") };
     let mut put = |at| {
         let bytes = new_content::From::Inlined(vec![1; 4_096].into());
-        tree_command::What::PutFile(put_of(at, group.id(), group.id(), 4_096, bytes))
+        tree_command::What::PutFile(put_of(
+            at,
+            entry_id(group.id()[15].into()),
+            group.id(),
+            4_096,
+            bytes,
+        ))
     };
     let rename = rename_of("/d/b", "/d/c");
     let delete = delete_of("/d/c");

@@ -12,6 +12,7 @@ use skep_metadata::keys::{
     AbandonedKey, ChangeKey, FeedBeginKey, HiddenExpiryKey, HistoryHorizonKey, LimitsKey,
     LockExpiryKey, PruneDueKey, ReapKey, RecycledKey,
 };
+use skep_metadata::level::Level;
 use skep_metadata::state::ages::Ages;
 use skep_metadata::state::read;
 use skep_metadata::store::{Direction, ReadState, StateError};
@@ -69,7 +70,8 @@ pub(super) async fn run(
             .await;
     let Ok(Ok(due)) = due else { return };
     sync_quotas(context, replica, &record, due.limits).await;
-    if !due.limits.are_bins_flagged {
+    let can_index = view.level().is_ok_and(|level| level >= Level::SIX);
+    if !due.limits.are_bins_flagged || (can_index && !due.limits.are_lineages_indexed) {
         flag_bins(context, replica, &mut cursors.flagged_bins).await;
     }
     sync_freeze(context, replica, &view, &record, due.limits).await;
@@ -227,7 +229,7 @@ async fn queue_all(
     walk(context, replica, &mut next.after, step).await
 }
 
-/// Flags further recycle bins of level 1.
+/// Flags further recycle bins of level 1, and indexes further lineages of old logs.
 async fn flag_bins(context: &Arc<Context>, replica: &Replica, after: &mut Bytes) {
     walk(context, replica, after, |after| tree_command::What::FlagBins(FlagBins { after })).await;
 }

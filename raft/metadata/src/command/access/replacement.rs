@@ -55,9 +55,11 @@ impl Replacement {
                 return Ok(true);
             }
             let named = EntryId::try_from(named.as_ref()).ok().filter(|_| existing.is_folder());
-            for row in named.into_iter().flat_map(|it| lineage::relatives(transaction.state(), it))
+            let Some(named) = named else { continue };
+            for entry in
+                lineage::index::below(transaction.state(), named, |it| it == existing.entry)?
             {
-                let inner = path::locate(transaction.state(), row?.0.entry)?;
+                let inner = path::locate(transaction.state(), entry?)?;
                 if inner.is_some_and(|inner| inner.is_within(existing.entry)) {
                     return Ok(true);
                 }
@@ -106,10 +108,12 @@ pub(crate) fn lacks_restricted_member(
     }
     for named in &transaction.restrictions().entries {
         let Ok(named) = EntryId::try_from(named.as_ref()) else { continue };
-        let (mut is_held, mut is_kept) = (false, false);
-        for row in lineage::relatives(transaction.state(), named) {
+        let mut is_held = lineage::are_related(&named.0, &existing.entry.0);
+        let mut is_kept = lineage::are_related(&named.0, &source.entry.0);
+        let is_sought = |folder| folder == existing.entry || folder == source.entry;
+        for entry in lineage::index::below(transaction.state(), named, is_sought)? {
             transaction.count_inspection()?;
-            let Some(it) = path::locate(transaction.state(), row?.0.entry)? else { continue };
+            let Some(it) = path::locate(transaction.state(), entry?)? else { continue };
             is_held |= it.is_within(existing.entry);
             is_kept |= it.is_within(source.entry);
         }

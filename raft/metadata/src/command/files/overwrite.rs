@@ -65,6 +65,7 @@ pub(crate) fn keep_in_bin(
     let mut version = read::expect(transaction.state(), &key)?;
     version.mtime = file.current.mtime;
     content::share(transaction, ContentId(version.content))?;
+    lineage::index::extend(transaction, file.entry)?;
     let id = lineage::successor(
         &file.entry.0,
         derive(&version.number.to_be_bytes(), b"overwritten", file.entry),

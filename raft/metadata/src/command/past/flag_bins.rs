@@ -1,4 +1,5 @@
 //! Flags the folders of level 1 that are named like a recycle bin, as bins or as ordinary folders.
+//! The same scan indexes the lineages that old logs have left.
 //!
 //! Invariant: a folder that protects a deleted entry, now or in its history, is flagged as a bin.
 //! A flag never changes, so the scan can be repeated.
@@ -8,11 +9,12 @@ use skep_placement::ids::{EntryId, Stamp};
 use crate::keys::{ByIdKey, CurrentKey, HistoryKey, LimitsKey, RecycledKey};
 use crate::state::access::reach::{BIN, origin};
 use crate::state::files::tree;
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::Stop;
 use crate::state::transaction::Transaction;
-use crate::state::{limits, read};
+use crate::state::{limits, lineage, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{BinRole, ByIdRecord, CurrentRecord, DatasourceLimits, Done, FlagBins};
+use crate::wire::meta::v1::{BinRole, ByIdRecord, CurrentRecord, Done, FlagBins};
 
 /// Handles the next entries. The outcome's cursor resumes the scan, and is empty at the end.
 pub(crate) fn step(transaction: &mut Transaction<'_>, command: &FlagBins) -> Result<Done, Stop> {
@@ -20,17 +22,26 @@ pub(crate) fn step(transaction: &mut Transaction<'_>, command: &FlagBins) -> Res
     let rows = read::rows_after(transaction.state(), &[], &ByIdKey { entry: last })
         .take(limits::PAGE_MAX)
         .collect::<Result<Vec<(ByIdKey, ByIdRecord)>, _>>()?;
+    let is_indexing = transaction.follows(PastRule::SAVES_COST_ALIKE);
     if rows.is_empty() {
-        let known = transaction.get(&LimitsKey {})?.unwrap_or_default();
-        transaction.put(&LimitsKey {}, &DatasourceLimits { are_bins_flagged: true, ..known });
+        let mut known = transaction.get(&LimitsKey {})?.unwrap_or_default();
+        known.are_bins_flagged = true;
+        known.are_lineages_indexed = is_indexing;
+        transaction.put(&LimitsKey {}, &known);
         return Ok(Done::default());
     }
+    let is_flagging =
+        !is_indexing || !transaction.get(&LimitsKey {})?.is_some_and(|it| it.are_bins_flagged);
     for (key, record) in rows {
+        if lineage::are_related(&last.0, &key.entry.0) {
+            lineage::index::extend(transaction, key.entry)?;
+        }
         last = key.entry;
-        if origin::is_bin_name(&record.name) {
+        if is_flagging && origin::is_bin_name(&record.name) {
             settle(transaction, key.entry)?;
         }
-        if (record.recycled_at, record.unlinked_at) == (0, 0)
+        if is_flagging
+            && (record.recycled_at, record.unlinked_at) == (0, 0)
             && let Ok(parent) = EntryId::try_from(record.parent.as_ref())
             && settle(transaction, parent)? == BinRole::Bin
         {

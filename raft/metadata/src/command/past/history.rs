@@ -176,7 +176,7 @@ fn folder(
     for (place, current) in members.collect::<Result<Vec<_>, StateError>>()? {
         let member = Located::linked(key.entry, &place.name.0, current, vec![key.entry])?;
         let weight = tree::weight(transaction, &member)?;
-        transaction.delete(&place);
+        tree::delete_current(transaction, &place, member.entry)?;
         tree::subtract_from(transaction, key.entry, weight)?;
         let (by_id, mut record) = tree::by_id(transaction, member.entry)?;
         record.unlinked_at = key.since.0;

@@ -159,6 +159,7 @@ fn prune_file(
 pub(crate) fn forget(transaction: &mut Transaction<'_>, entry: EntryId) -> Result<(), Stop> {
     crate::command::files::note::forget_all(transaction, entry)?;
     transaction.delete(&ByIdKey { entry });
+    crate::state::lineage::index::forget(transaction, entry)?;
     transaction.count(|totals| {
         crate::state::transaction::take(&mut totals.entries_ever, 1, "allocated entries")
     })?;

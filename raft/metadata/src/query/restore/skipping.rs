@@ -180,13 +180,15 @@ impl RestorePlanner<'_> {
         {
             return Ok(false);
         }
-        for row in sight.stored_without(needs).take_while(|_| located.is_folder()) {
-            let inner = row?.0.entry;
-            if LastPlace::of(sight.state, inner)?
-                .is_some_and(|it| it.located.is_within(located.entry))
-                && !sight.last_trail(inner)?.allows(needs)
-            {
-                return Ok(false);
+        for named in sight.rows_without(needs).filter(|_| located.is_folder()) {
+            for inner in lineage::index::below(sight.state, named, |it| it == located.entry)? {
+                let inner = inner?;
+                if LastPlace::of(sight.state, inner)?
+                    .is_some_and(|it| it.located.is_within(located.entry))
+                    && !sight.last_trail(inner)?.allows(needs)
+                {
+                    return Ok(false);
+                }
             }
         }
         Ok(true)

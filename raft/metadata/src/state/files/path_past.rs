@@ -8,6 +8,7 @@ use skep_placement::ids::EntryId;
 use crate::keys::{CurrentKey, GoneKey, HistoryKey, TerminatedName};
 use crate::state::files::closed_name;
 use crate::state::files::path::{self, Located};
+use crate::state::past::rule::PastRule;
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, EntryKind};
@@ -156,6 +157,8 @@ impl PathPast {
             return Ok(found);
         }
         let name = TerminatedName(name.to_owned());
+        // Each save of a file counts towards the limit, or the next would read them all.
+        let counts_saves = PastRule::SAVES_COST_ALIKE.holds_in(state)?;
         for row in read::rows::<HistoryKey>(state, &[&folder, &name], Direction::Forward) {
             let (key, record) = row?;
             let left_at = key.until.0;
@@ -165,7 +168,8 @@ impl PathPast {
             if end.is_some_and(|end| end.left_at < left_at) {
                 found.extend(taken_along(record.was, end)?);
             } else if let Some(was) = record.was
-                && found.last().is_none_or(|later| later.was.entry != was.entry)
+                && (counts_saves && was.kind() == EntryKind::File
+                    || found.last().is_none_or(|later| later.was.entry != was.entry))
             {
                 found.push(Departure {
                     entry: read::stored_id(&was.entry, "an entry id")?,

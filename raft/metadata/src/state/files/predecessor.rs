@@ -31,12 +31,16 @@ pub(crate) struct Predecessor {
 
 impl Predecessor {
     /// Returns the id for a new entry at its path.
-    pub(crate) fn heir_id(self, drawn: EntryId) -> EntryId {
-        if self.passes_lineage {
-            EntryId(lineage::successor(&self.entry.0, drawn.0))
-        } else {
-            drawn
+    pub(crate) fn heir_id(
+        self,
+        transaction: &mut Transaction<'_>,
+        drawn: EntryId,
+    ) -> Result<EntryId, StateError> {
+        if !self.passes_lineage {
+            return Ok(drawn);
         }
+        lineage::index::extend(transaction, self.entry)?;
+        Ok(EntryId(lineage::successor(&self.entry.0, drawn.0)))
     }
 
     /// Returns true if an entry with this id would lack its restrictions.
@@ -159,7 +163,7 @@ fn left_by(transaction: &Transaction<'_>, last: &Departure) -> Predecessor {
 
 /// Returns the id for a new folder: `drawn`, unless it must inherit.
 pub(crate) fn folder_id(
-    transaction: &Transaction<'_>,
+    transaction: &mut Transaction<'_>,
     parent: &Located,
     name: &str,
     drawn: EntryId,
@@ -170,7 +174,7 @@ pub(crate) fn folder_id(
 
 /// Returns the id for a new heir. A copy from the past may need the lineage of `drawn` as well.
 pub(crate) fn new_id(
-    transaction: &Transaction<'_>,
+    transaction: &mut Transaction<'_>,
     found: Predecessor,
     drawn: EntryId,
 ) -> Result<EntryId, Stop> {
@@ -182,7 +186,7 @@ pub(crate) fn new_id(
                       choose another name";
         return Err(refuse(RejectionCode::Forbidden, detail));
     }
-    Ok(found.heir_id(drawn))
+    Ok(found.heir_id(transaction, drawn)?)
 }
 
 /// Tells a gateway whose restrictions it must send with a command that fills a path.

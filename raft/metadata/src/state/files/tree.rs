@@ -14,7 +14,7 @@ mod target;
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, Stamp};
 
-pub(crate) use current::{new_current, put_current, refresh_current};
+pub(crate) use current::{delete_current, new_current, put_current, refresh_current};
 pub(crate) use target::{Parents, Target, target};
 
 use crate::keys::{
@@ -30,7 +30,7 @@ use crate::state::past::feed::{self, TreeChange};
 use crate::state::past::rule::PastRule;
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::transaction::{Transaction, take};
-use crate::state::{limits, read};
+use crate::state::{limits, lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
     BinRole, ByIdRecord, Change, ChangeKind, CurrentRecord, EntryKind, FolderSums, GoneRecord,
@@ -268,6 +268,9 @@ pub(crate) fn link(
     current: &CurrentRecord,
 ) -> Result<(), StateError> {
     put_current(transaction, &CurrentKey::new(parent, name), current)?;
+    if let Some(key) = lineage::index::key_of(transaction, &current.entry, (parent, name))? {
+        transaction.put(&key, &current.entry);
+    }
     if transaction.sums(parent)?.is_some_and(|sums| sums.no_name_gone) {
         return Ok(());
     }
@@ -323,7 +326,7 @@ fn unlink(
 ) -> Result<bool, StateError> {
     assert!(!transaction.is_folder_cache_enabled(), "unlinking would leave a stale folder cached");
     let Some((parent, name)) = &located.place else { return Ok(false) };
-    transaction.delete(&CurrentKey::new(*parent, name));
+    delete_current(transaction, &CurrentKey::new(*parent, name), located.entry)?;
     let remembered = save_history(transaction, *parent, name, &located.current, why)?;
     let gone = GoneRecord { since: transaction.stamp(), was_borrowed: false };
     transaction.put(&GoneKey::new(*parent, name), &gone);

@@ -38,6 +38,8 @@ impl PastRule {
     pub(crate) const DELETIONS_CLOSE_NAMES: Self = Self(Level::FIVE);
     /// The former places of moves that recorded no stay count as stays.
     pub(crate) const OLD_MOVES_COUNT: Self = Self(Level::SIX);
+    /// No check reads all the entries or departures that the saves of a file have left.
+    pub(crate) const SAVES_COST_ALIKE: Self = Self(Level::SIX);
 
     /// Like [`Transaction::follows`], for code that queries use too.
     pub(crate) fn holds_in(self, state: &dyn ReadState) -> Result<bool, StateError> {

@@ -44,7 +44,10 @@ impl RandomTree {
             grown.group.tree(create).unwrap();
         }
         grown.stamps.push(grown.group.next_stamp() - 1);
-        for _step in 0..60 {
+        for step in 0..60 {
+            if step == 30 && seed.is_multiple_of(2) {
+                super::lineages::index_all(&mut grown.group);
+            }
             grown.change();
         }
         grown.group.check();
@@ -177,19 +180,24 @@ fn rule_on(name: &str, denied: u32) -> EntryRule {
 }
 
 /// A state that counts the rows that are looked up or scanned.
-struct CountedState {
+pub(super) struct CountedState {
     state: Box<dyn ReadState>,
-    rows: AtomicUsize,
+    pub(super) rows: AtomicUsize,
     /// The lookups of by-id and version rows, which lie in random places.
     scattered: AtomicUsize,
 }
 
 impl CountedState {
-    fn of(group: &Group) -> Self {
+    pub(super) fn of(group: &Group) -> Self {
         Self { state: group.store.snapshot(), rows: 0.into(), scattered: 0.into() }
     }
 
-    fn ask(&self, group: &Group, reach: Option<Reach>, what: query::What) -> answer::What {
+    pub(super) fn ask(
+        &self,
+        group: &Group,
+        reach: Option<Reach>,
+        what: query::What,
+    ) -> answer::What {
         let asked = Query { what: Some(what), reach };
         skep_metadata::query::answer(self, group.kind, &asked).unwrap().what.unwrap()
     }

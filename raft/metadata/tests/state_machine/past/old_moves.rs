@@ -43,7 +43,9 @@ fn old_group() -> Group {
 
 /// Returns the reach of a user who reads this whole datasource, except for some folders.
 fn reader(user: u64, denied: &[u64]) -> Reach {
-    let at = denied.iter().map(|folder| EntryRights { entry: entry_id(*folder), rights: 0 });
+    let at = denied
+        .iter()
+        .map(|folder| EntryRights { entry: entry_id(*folder), ..EntryRights::default() });
     let layer = Layer { rights: bits::ALL, at: at.collect(), ..Layer::default() };
     let reach = Reach { layers: vec![layer], ..Reach::default() };
     let entry = EntryId::ROOT.0.to_vec().into();

@@ -82,7 +82,8 @@ pub(super) fn move_as_heir(
     let parts =
         new_id::parts_of(transaction, source, |cause| refusal(transaction, source.kind, cause))?;
     let drawn = EntryId(derive(&transaction.stamp().to_be_bytes(), b"entry", source.entry));
-    new_id::move_as(transaction, source, parts, target, predecessor.heir_id(drawn))
+    let entry = predecessor.heir_id(transaction, drawn)?;
+    new_id::move_as(transaction, source, parts, target, entry)
 }
 
 /// Rejects a move over an entry of the other kind, which has not inherited what `source` must.

@@ -11,10 +11,11 @@ use crate::keys::{ByIdKey, CurrentKey};
 use crate::state::files::path::{self, Located};
 use crate::state::files::path_past::PathPast;
 use crate::state::files::predecessor::{self, Predecessor};
-use crate::state::files::tree::Target;
+use crate::state::files::tree::{self, Target};
+use crate::state::past::rule::PastRule;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
-use crate::state::{lineage, read};
+use crate::state::{limits, lineage, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::RejectionCode;
 
@@ -24,7 +25,7 @@ pub(in crate::command) fn members_may_inherit(
     folder: &Located,
 ) -> Result<bool, StateError> {
     let Some(past) = reused_path(transaction, folder)? else { return Ok(false) };
-    Ok(may_pass_on(transaction, &past, &folders_of_restricted(transaction)?))
+    Ok(may_pass_on(transaction, &past, folders_of_restricted(transaction, folder)?.as_ref()))
 }
 
 /// Passes notes to the files in a moved folder, and rejects the move if a member needs another
@@ -36,14 +37,14 @@ pub(in crate::command) fn check_members(
     source: &Located,
 ) -> Result<(), Stop> {
     let Some(past) = reused_path(transaction, moved)? else { return Ok(()) };
-    let suspects = folders_of_restricted(transaction)?;
+    let suspects = folders_of_restricted(transaction, moved)?;
     let inherits = transaction.restrictions().inherits;
     let is_copy = inherits && !source.is_within(EntryId::ROOT) && !transaction.is_arrival();
     let state = transaction.state();
     let mut heirs = Vec::new();
     let mut open = vec![(moved.clone(), past)];
     while let Some((folder, past)) = open.pop() {
-        if !may_pass_on(transaction, &past, &suspects) {
+        if !may_pass_on(transaction, &past, suspects.as_ref()) {
             continue;
         }
         let past = past.before_arrival();
@@ -108,19 +109,35 @@ fn reused_path(
 fn may_pass_on(
     transaction: &Transaction<'_>,
     past: &PathPast,
-    suspects: &BTreeSet<EntryId>,
+    suspects: Option<&BTreeSet<EntryId>>,
 ) -> bool {
     let tests_notes = !transaction.restrictions().namespaces.is_empty();
     past.has_closed_names()
-        || past.former_folders().any(|folder| tests_notes || suspects.contains(&folder))
+        || past
+            .former_folders()
+            .any(|folder| tests_notes || suspects.is_none_or(|it| it.contains(&folder)))
 }
 
-/// Returns the folders that are or were above a restricted entry.
-fn folders_of_restricted(transaction: &Transaction<'_>) -> Result<BTreeSet<EntryId>, StateError> {
+/// Returns the folders that are or were above a restricted entry. Returns `None` if a lineage
+/// is so long that the inspection of the arriving folder costs less.
+fn folders_of_restricted(
+    transaction: &Transaction<'_>,
+    arriving: &Located,
+) -> Result<Option<BTreeSet<EntryId>>, StateError> {
+    let mut relatives_max = u64::MAX;
+    if transaction.follows(PastRule::SAVES_COST_ALIKE) {
+        let size = tree::weight(transaction, arriving)?.entries();
+        if size < limits::ENTRIES_INSPECTED_MAX / 2 {
+            relatives_max = size + limits::RELATIVES_READ_MIN;
+        }
+    }
     let mut folders = BTreeSet::new();
     for named in predecessor::restricted(transaction) {
         let Ok(named) = EntryId::try_from(named) else { continue };
-        for row in lineage::relatives(transaction.state(), named) {
+        for (count, row) in (0..).zip(lineage::relatives(transaction.state(), named)) {
+            if count == relatives_max {
+                return Ok(None);
+            }
             let mut open = vec![row?.1];
             while let Some(record) = open.pop() {
                 let lists = record.places().former().iter().map(|place| &place.ancestors);
@@ -133,5 +150,5 @@ fn folders_of_restricted(transaction: &Transaction<'_>) -> Result<BTreeSet<Entry
             }
         }
     }
-    Ok(folders)
+    Ok(Some(folders))
 }

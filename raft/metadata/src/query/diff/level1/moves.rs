@@ -129,18 +129,11 @@ impl DiffWalk<'_> {
     /// default rights do not count, because an unrestricted caller compares with read rights only.
     fn is_removable(&self, folder: &Located) -> Result<bool, StateError> {
         let (sight, needs) = (self.sight, bits::READ | bits::REMOVE);
-        if sight.has_entry_rule_on(needs) {
-            return Ok(false);
-        }
-        for row in sight.stored_without(needs) {
-            if let Some(inner) = path::locate(sight.state, row?.0.entry)?
-                && inner.is_within(folder.entry)
-                && !sight.trail(&inner)?.allows(needs)
-            {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        let is_named =
+            sight.rows_without(needs).any(|it| lineage::are_related(&it.0, &folder.entry.0));
+        Ok(!(sight.has_entry_rule_on(needs)
+            || (is_named && !sight.trail(folder)?.allows(needs))
+            || sight.withholds_below(folder.entry, needs)?))
     }
 
     /// Returns an entry, its ancestors below the compared folder, and the folders that any of them

@@ -76,18 +76,10 @@ pub(crate) fn check_below(
         return Ok(());
     }
     let refusal = || forbidden(format!("something in it may not be {verb}"));
-    if is_denied_below(transaction, folder, needs)? {
+    if is_denied_below(transaction, folder, needs)? || sight.withholds_below(folder.entry, needs)? {
         return Err(refusal());
     }
     let has_rows = sight.rows_without(needs).next().is_some();
-    for row in sight.stored_without(needs) {
-        if let Some(inner) = path::locate(sight.state, row?.0.entry)?
-            && inner.chain.contains(&folder.entry)
-            && !sight.trail(&inner)?.allows(needs)
-        {
-            return Err(refusal());
-        }
-    }
     // Rights on the entries in a recycle bin also depend on when and where they were deleted.
     if (has_rows || sight.since() != 0) && is_bin(sight, folder)? {
         let trail = sight.trail(folder)?;

@@ -116,8 +116,8 @@ fn may_apply_below(
             return Ok(true);
         }
         let Ok(within) = EntryId::try_from(rule.within.as_ref()) else { continue };
-        for row in lineage::relatives(sight.state, within) {
-            if path::locate(sight.state, row?.0.entry)?.is_some_and(|it| it.is_within(folder)) {
+        for entry in lineage::index::below(sight.state, within, |it| it == folder)? {
+            if path::locate(sight.state, entry?)?.is_some_and(|it| it.is_within(folder)) {
                 return Ok(true);
             }
         }

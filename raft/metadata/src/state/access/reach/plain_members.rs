@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use super::{BIN, PRESENT_ONLY, Sight, Trail};
 use crate::keys::CurrentKey;
-use crate::state::read;
 use crate::state::rights::bits;
+use crate::state::{lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::CurrentRecord;
 
@@ -44,11 +44,8 @@ impl Sight<'_> {
         {
             return Ok(None);
         }
-        for row in self.stored_without(deciding) {
-            let (_, record) = row?;
-            if record.parent == parent.0.as_slice() {
-                plain.doubtful.insert(record.name);
-            }
+        for named in self.rows_without(deciding) {
+            plain.doubtful.extend(lineage::index::names_in(self.state, named, parent)?);
         }
         Ok(Some(plain))
     }

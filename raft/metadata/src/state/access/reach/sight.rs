@@ -38,7 +38,9 @@ impl<'a> Sight<'a> {
     /// Checks whether any entry that the reach hides is in this datasource. Without this call,
     /// folder totals are withheld even if all hidden entries are in other datasources.
     pub(crate) fn with_totals(self) -> Result<Self, StateError> {
-        let are_rows_elsewhere = self.stored_without(bits::READ).next().transpose()?.is_none();
+        let stored = |entry| lineage::relatives(self.state, entry);
+        let are_rows_elsewhere =
+            self.rows_without(bits::READ).flat_map(stored).next().transpose()?.is_none();
         Ok(Self { are_rows_elsewhere, ..self })
     }
 
@@ -379,13 +381,19 @@ impl<'a> Sight<'a> {
         self.rows(move |rights| rights & needs != needs)
     }
 
-    /// Returns the stored entries on which a row of the reach withholds one of these rights,
-    /// including all entries of the same lineages.
-    pub(crate) fn stored_without(
-        &self,
-        needs: u32,
-    ) -> impl Iterator<Item = Result<(ByIdKey, ByIdRecord), StateError>> {
-        self.rows_without(needs).flat_map(|entry| lineage::relatives(self.state, entry))
+    /// Returns true if a row of the reach withholds one of these rights on an entry below a folder.
+    pub(crate) fn withholds_below(&self, folder: EntryId, needs: u32) -> Result<bool, StateError> {
+        for named in self.rows_without(needs) {
+            for entry in lineage::index::below(self.state, named, |it| it == folder)? {
+                if let Some(inner) = path::locate(self.state, entry?)?
+                    && inner.chain.contains(&folder)
+                    && !self.trail(&inner)?.allows(needs)
+                {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     fn rows(&self, wanted: impl Fn(u32) -> bool) -> impl Iterator<Item = EntryId> {

@@ -9,6 +9,7 @@ use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, CurrentKey};
 use crate::level::Level;
+use crate::state::lineage::index;
 use crate::state::read;
 use crate::state::transaction::Transaction;
 use crate::store::StateError;
@@ -71,4 +72,17 @@ pub(crate) fn refresh_current(
     }
     let key = CurrentKey::new(read::stored_id(&record.parent, "a parent id")?, &record.name);
     transaction.get(&key)?.map_or(Ok(()), |current| put_current(transaction, &key, &current))
+}
+
+/// Removes the current record of an entry.
+pub(crate) fn delete_current(
+    transaction: &mut Transaction<'_>,
+    place: &CurrentKey,
+    entry: EntryId,
+) -> Result<(), StateError> {
+    transaction.delete(place);
+    if let Some(key) = index::key_of(transaction, &entry.0, (place.parent, &place.name.0))? {
+        transaction.delete(&key);
+    }
+    Ok(())
 }
