@@ -121,8 +121,7 @@ impl Search {
                     .is_some_and(|done| done.has_all_names && (done.has_all_texts || !with_texts));
             }
             IndexQuestion::Find { terms, scopes, count } => {
-                let find =
-                    move |index: &SearchIndex| index.find_with_former(&terms, &scopes, count);
+                let find = move |index: &SearchIndex| index.find(&terms, &scopes, count);
                 answer.hits = self.in_turn(&group, account, find).await?;
             }
             IndexQuestion::Passages { terms, versions } => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use skep_placement::ids::{DatasourceId, EntryId};
 use tantivy::indexer::{IndexWriterOptions, UserOperation};
 use tantivy::schema::IndexRecordOption::{Basic, WithFreqsAndPositions};
 use tantivy::schema::{
-    FAST, Field, INDEXED, STORED, STRING, TextFieldIndexing, TextOptions, Value,
+    FAST, Field, INDEXED, STORED, STRING, Schema, TextFieldIndexing, TextOptions, Value,
 };
 use tantivy::{Index, IndexReader, IndexWriter, ReloadPolicy, TantivyDocument, TantivyError, Term};
 
@@ -26,17 +26,15 @@ use super::words::spell_out;
 mod candidates;
 mod columns;
 mod document_set;
-mod editions;
 mod encrypted_directory;
 mod folders;
 mod matching;
+mod opening;
 mod segment_search;
 mod texts;
 mod tokens;
 
 use columns::OpenColumns;
-use editions::IndexFields;
-pub(super) use editions::{FORMER_SUFFIX, former_folder};
 use folders::NamedFolders;
 use matching::MatchClass;
 use segment_search::{BestMatches, SegmentSearch};
@@ -154,8 +152,6 @@ pub(super) struct SearchIndex {
     columns: OpenColumns,
     /// The writer with its threads, or `None` while the index is idle.
     writer: Mutex<Option<IndexWriter>>,
-    /// The index of an earlier release, until this one is complete.
-    former: Mutex<Option<Arc<Self>>>,
     key: Field,
     version: Field,
     /// The keys of the entry and of all folders above it.
@@ -191,12 +187,9 @@ impl fmt::Debug for SearchIndex {
 }
 
 impl SearchIndex {
-    /// Opens or creates the files of one index, and verifies their checksums.
-    fn with_fields(
-        mut schema: IndexFields,
-        folder: &Path,
-        disk_key: Option<&DiskKey>,
-    ) -> tantivy::Result<Self> {
+    /// Opens or creates the index, and verifies its checksums.
+    pub(super) fn open(folder: &Path, disk_key: Option<&DiskKey>) -> tantivy::Result<Self> {
+        let mut schema = Schema::builder();
         let split = |(tokenizer, _): (&str, TermSplitter), detail| {
             let indexing = TextFieldIndexing::default().set_tokenizer(tokenizer);
             let indexing = indexing.set_index_option(detail).set_fieldnorms(false);
@@ -222,7 +215,7 @@ impl SearchIndex {
         let text_piece = schema.add_text_field("text_piece", STORED);
         let pieces_within = schema.add_bytes_field("pieces_within", INDEXED);
         let text_end = schema.add_bytes_field("text_end", STORED);
-        let index = schema.open(folder, disk_key)?;
+        let index = opening::open(&schema.build(), folder, disk_key)?;
         for (name, splitter) in SPLITTERS {
             index.tokenizers().register(name, splitter);
         }
@@ -233,7 +226,6 @@ impl SearchIndex {
             reader,
             columns: OpenColumns::default(),
             writer: Mutex::new(None),
-            former: Mutex::new(None),
             key,
             version,
             within,

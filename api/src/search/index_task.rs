@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::disk_room::{IndexRoom, size_of_folder};
 use super::follower::FeedFollower;
 use super::group_index::{GroupIndex, IndexProgress, IndexState};
-use super::index::{SearchIndex, former_folder};
+use super::index::SearchIndex;
 use super::text::DueTexts;
 use super::text_turns::TextAccount;
 use super::tree_reader::{FetchedText, fetch_texts};
@@ -54,47 +54,22 @@ impl IndexTask {
     }
 
     async fn delete_files(&self) {
-        delete_folder(&former_folder(&self.folder)).await;
         if delete_folder(&self.folder).await {
             self.group.size_bytes.store(0, Ordering::Relaxed);
         }
     }
 
-    /// Measures this index, and compares all of the node's indexes with the room that is left. A
-    /// former index gives way once its successor could take no more texts.
+    /// Measures this index, and compares all of the node's indexes with the room that is left.
     pub(super) async fn room(&self) -> IndexRoom {
         let own_bytes = size_of_folder(self.folder.clone()).await;
         self.group.size_bytes.store(own_bytes, Ordering::Relaxed);
-        let room = self.last_room();
-        if room <= IndexRoom::Names {
-            self.delete_former().await;
-        }
-        room
+        self.last_room()
     }
 
     fn last_room(&self) -> IndexRoom {
         let groups = self.search.groups.borrow();
         let sizes = groups.values().map(|group| group.size_bytes.load(Ordering::Relaxed));
         IndexRoom::of(sizes, self.service.metadata().room_bytes())
-    }
-
-    async fn delete_former(&self) {
-        let index = self.group.files.borrow().clone();
-        if index.is_some_and(|index| index.close_former()) {
-            delete_folder(&former_folder(&self.folder)).await;
-        }
-    }
-
-    /// Deletes the former index of a complete one. Just after a node's start, the devices may not
-    /// have answered, so texts that wait for another try put this off for a while.
-    async fn end_renewal(&self, index: &Arc<SearchIndex>, opened: Instant) -> tantivy::Result<()> {
-        let index = Arc::clone(index);
-        let ever = DueTexts { now_micros: u64::MAX, has_room: false };
-        let (_, failed) = on_blocking_thread(move || index.waiting_accounts(ever)).await?;
-        if failed == 0 || opened.elapsed() > limits::FORMER_INDEX_WAIT {
-            self.delete_former().await;
-        }
-        Ok(())
     }
 
     async fn open(&self) -> tantivy::Result<Arc<SearchIndex>> {
@@ -111,7 +86,6 @@ impl IndexTask {
     /// Follows the change feed until the index turns out to be damaged.
     async fn follow(&self) -> tantivy::Result<()> {
         let index = self.open().await?;
-        let opened = Instant::now();
         let mut follower = FeedFollower::new(self.clone(), Arc::clone(&index))?;
         let mut requested = self.group.requested.subscribe();
         let (mut reading, mut texts) = (TextReading::new(), Vec::new());
@@ -138,9 +112,6 @@ impl IndexTask {
                 self.search.texts.offer(self.datasource, BTreeSet::new());
             }
             let has_all_names = has_read_feed && follower.rescans() == 0;
-            if has_all_names && has_all_texts && index.former().is_some() {
-                self.end_renewal(&index, opened).await?;
-            }
             let done = IndexProgress { round, has_read_feed, ..IndexProgress::default() };
             self.publish(IndexProgress { has_all_names, has_all_texts, ..done });
             let is_idle = follower.rest().await? && has_all_names && has_all_texts;
@@ -167,9 +138,7 @@ impl IndexTask {
     }
 
     fn publish(&self, done: IndexProgress) {
-        let has_former = self.group.files.borrow().as_ref().is_some_and(|it| it.former().is_some());
         let state = match (done.has_all_names, done.has_all_texts) {
-            (false, _) if has_former => IndexState::Behind,
             (false, _) => IndexState::Building,
             (true, false) => IndexState::Behind,
             (true, true) => IndexState::Complete,
@@ -209,7 +178,7 @@ impl IndexTask {
 }
 
 /// Returns true if the folder is gone.
-async fn delete_folder(folder: &Path) -> bool {
+pub(super) async fn delete_folder(folder: &Path) -> bool {
     match tokio::fs::remove_dir_all(folder).await {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             tracing::warn!(%error, "cannot delete the old search index");

@@ -14,8 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::calls::{IndexAddress, IndexQuestion};
 use super::group_index::IndexState;
-use super::index::FORMER_SUFFIX;
-use super::index_task::IndexTask;
+use super::index_task::{IndexTask, delete_folder};
 use super::{Search, limits};
 use crate::service::Service;
 
@@ -44,13 +43,15 @@ impl IndexKeeper<'_> {
         tokio::join!(self.run_tasks(tasks), self.keep_reviewing());
     }
 
-    /// Takes up the indexes on disk. Files beside them are the undivided index of release 0.1.0.
+    /// Takes up the indexes on disk. Whatever lies beside them is left from earlier releases.
     async fn adopt_stored(&self) -> std::io::Result<()> {
         let mut stored = tokio::fs::read_dir(self.folder).await?;
         while let Some(entry) = stored.next_entry().await? {
             let name = entry.file_name().to_string_lossy().into_owned();
-            if let Ok(datasource) = name.trim_end_matches(FORMER_SUFFIX).parse() {
+            if let Ok(datasource) = name.parse() {
                 self.search.hold(datasource);
+            } else if name.ends_with(".former") {
+                delete_folder(&entry.path()).await;
             } else if let Err(error) = tokio::fs::remove_file(entry.path()).await {
                 tracing::warn!(%error, "cannot delete the old search index");
             }

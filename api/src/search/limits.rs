@@ -122,9 +122,6 @@ pub(super) const TEXT_OVERLAP_BYTES: usize = 2 << 10;
 /// The length of the quotation that shows where the index ends in a text.
 pub(super) const LAST_WORDS_BYTES: usize = 60;
 
-/// The time from a node's start for which texts that cannot be read keep a former index in use.
-pub(super) const FORMER_INDEX_WAIT: Duration = Duration::from_secs(3_600);
-
 /// The number of a segment's candidates up to which each is looked up in the lists of subtrees.
 pub(super) const FEW_CANDIDATES_MAX: u32 = 256;
 

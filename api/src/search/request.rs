@@ -25,10 +25,8 @@ pub(crate) struct SearchTerms {
     pub(crate) with_typos: bool,
     /// True if some words of `anywhere` may be in the names of the folders above an entry. The
     /// asker must then check each hit with [`super::SearchHit::rank_for`].
-    #[serde(default)]
     pub(crate) with_folders: bool,
     /// True if the asker drops entries whose name or tags have a phrase only inside longer words.
-    #[serde(default)]
     pub(crate) with_whole_words: bool,
     /// The user who wrote the current version. This selects only files.
     pub(crate) author: Option<[u8; 16]>,
@@ -41,7 +39,6 @@ pub(crate) struct SearchTerms {
     /// The allowed modification times in microseconds.
     pub(crate) mtimes: RangeInclusive<u64>,
     /// True if equal matches are ordered by the time of storing, instead of that of modification.
-    #[serde(default)]
     pub(crate) by_storing: bool,
 }
 
@@ -139,7 +136,6 @@ pub(crate) struct SearchScope {
     pub(crate) top: SubtreeKey,
     pub(crate) left_out: Vec<HiddenSubtrees>,
     /// The searchable names under which the caller sees the top. Its real name may be a secret.
-    #[serde(default)]
     pub(crate) path: String,
 }
 

@@ -21,12 +21,7 @@ impl OpenColumns {
         if let Some(column) = self.0.lock()?.get(&key) {
             return Ok(Arc::clone(column));
         }
-        let column = match segment.fast_fields().u64(name) {
-            // The index of release 0.3.0 has only one time.
-            Err(_lacking) if name == super::STORED_AT => segment.fast_fields().u64(super::MTIME)?,
-            column => column?,
-        };
-        let column = column.first_or_default_col(0);
+        let column = segment.fast_fields().u64(name)?.first_or_default_col(0);
         self.0.lock()?.insert(key, Arc::clone(&column));
         Ok(column)
     }

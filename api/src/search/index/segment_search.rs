@@ -18,13 +18,12 @@ use super::candidates::CandidateSet;
 use super::document_set::DocumentSet;
 use super::folders::NamedFolders;
 use super::matching::PatternMatches;
-use super::tokens::{TAG_MARK, name_marks};
+use super::tokens::{name_marks, tag_mark};
 use super::{ACCOUNT, MTIME, SIZE, STORED_AT, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, term_of};
 use crate::search::limits;
 use crate::search::request::{SearchScope, SearchTerms};
 use crate::search::text::DueTexts;
 use crate::search::text_turns::TextAccount;
-use crate::search::words::joined;
 
 /// One segment that is being searched.
 pub(super) struct SegmentSearch<'a> {
@@ -231,19 +230,9 @@ impl SegmentFilter<'_> {
             found.intersect(&self.with_any(terms.extensions.iter().map(term))?);
         }
         for tag in terms.wanted_tags() {
-            found.intersect(&self.with_tag(&tag)?);
+            found.intersect(&self.with_word(self.search.fields.marks, &tag_mark(&tag))?);
         }
         Ok(())
-    }
-
-    /// An index of release 0.3.0 has no marks for tags, so it suggests all that may contain this.
-    fn with_tag(&self, tag: &str) -> Result<DocumentSet> {
-        let SegmentSearch { segment, fields, .. } = *self.search;
-        let part = if joined(tag).is_empty() { " ".to_owned() } else { joined(tag) };
-        let mut found = CandidateSet::new(segment, fields.tags)?.with_part(&part)?.documents;
-        found.subtract(&self.with_word(fields.marks, TAG_MARK)?);
-        found.unite(&self.with_word(fields.marks, &format!("{TAG_MARK}{tag}"))?);
-        Ok(found)
     }
 
     fn in_scopes(&self, scopes: &[SearchScope]) -> Result<DocumentSet> {

@@ -13,7 +13,7 @@ use tantivy::schema::IndexRecordOption::Basic;
 use tantivy::schema::Value;
 use tantivy::{DocAddress, Result, Searcher, TantivyDocument, Term};
 
-use super::{IndexedEntry, SearchIndex, SubtreeKey, TEXT_DUE, term_of};
+use super::{IndexedEntry, SearchIndex, SubtreeKey, term_of};
 use crate::search::limits;
 use crate::search::text::DueTexts;
 
@@ -123,14 +123,12 @@ impl SearchIndex {
             if number == 0 && !self.has_version(&document, version) {
                 break;
             }
-            // Release 0.3.0 stored a text with its words.
-            let piece = [self.text_piece, self.text].map(|field| document.get_first(field));
-            let piece = piece.into_iter().flatten().find_map(|value| value.as_str());
+            let piece = document.get_first(self.text_piece).and_then(|value| value.as_str());
             if let Some(found) = piece.and_then(find) {
                 return Ok(Some(found));
             }
         }
-        Ok(self.former().and_then(|former| former.find_in_text(key, version, find).ok().flatten()))
+        Ok(None)
     }
 
     /// Returns `None` unless the index has only the beginning of this version's text.
@@ -145,13 +143,5 @@ impl SearchIndex {
         let end = document.get_first(self.text_end).and_then(|value| value.as_bytes());
         let end = end.filter(|_| self.has_version(&document, version));
         Ok(end.map(serde_json::from_slice).transpose()?)
-    }
-
-    /// Tells whether an entry's text has yet to be read. Returns `None` for an unknown entry.
-    pub(super) fn awaits_text(&self, key: SubtreeKey) -> Result<Option<bool>> {
-        let searcher = self.reader.searcher();
-        let Some(own) = self.addresses(&searcher, key)?.into_iter().next() else { return Ok(None) };
-        let due = self.columns.get(searcher.segment_reader(own.segment_ord), TEXT_DUE)?;
-        Ok(Some(!matches!(due.get_val(own.doc_id), DueTexts::NEVER | DueTexts::WITH_ROOM)))
     }
 }

@@ -10,13 +10,14 @@ use crate::search::words::{folded_tags, joined, spell_out, words};
 /// A term and its position in a name or a text.
 pub(super) type PlacedTerm = (usize, String);
 
-/// The start of the mark for a whole tag. On its own, it says that an entry has such marks.
-pub(super) const TAG_MARK: &str = "#";
+/// Returns the mark for a whole, folded tag.
+pub(super) fn tag_mark(tag: &str) -> String {
+    format!("#{tag}")
+}
 
 /// Returns the marks for the whole tags of an entry.
 pub(super) fn tag_marks(tags: &str) -> impl Iterator<Item = String> {
-    let all = folded_tags(tags).chain((!tags.is_empty()).then(String::new));
-    all.map(|tag| format!("{TAG_MARK}{tag}"))
+    folded_tags(tags).map(|tag| tag_mark(&tag))
 }
 
 /// Returns the marks for a whole name, one for each spelling.

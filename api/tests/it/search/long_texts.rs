@@ -91,51 +91,31 @@ async fn without_room_a_text_is_shortened_and_only_readers_see_its_end() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_former_index_answers_until_its_successor_is_complete_or_needs_its_room() {
+async fn an_index_of_another_release_is_freed_and_rebuilt_and_searches_say_so() {
     let (node, folder) = (Node::start().await, TempDir::new().unwrap());
-    let (admin, former) = (node.token().await, folder.path().join("1.former"));
-    for name in ["kept", "changed", "renamed"] {
-        node.write(&format!("common-files/{name}.txt"), &"nectar ".repeat(1_000)).await;
-    }
+    let admin = node.token().await;
+    node.write("common-files/kept.txt", &"nectar ".repeat(1_000)).await;
     let complete = async || {
-        assert_eq!(find(&node, &admin, json!({"Content": "nectar"})).await.len(), 2);
-        node.eventually("the end of the former index", async || !former.exists()).await;
+        assert_eq!(find(&node, &admin, json!({"Content": "nectar"})).await.len(), 1);
     };
-    let finds = async |words: &str, total: usize| {
-        node.eventually(words, async || answer(&node, words).await["Total"] == total).await;
-    };
-    let all = json!({"Content": "nectar"});
-    while_indexing(&node, folder.path(), async {
-        assert_eq!(find(&node, &admin, all).await.len(), 3);
-    })
-    .await;
-    outdate(folder.path());
-    node.write("common-files/changed.txt", &"pollen ".repeat(1_000)).await;
-    let to = [("destination", "/dav/common-files/other.txt")];
-    node.dav("MOVE", "/dav/common-files/renamed.txt", &to, "").await;
+    while_indexing(&node, folder.path(), complete()).await;
+    // An index with the same fields answers without reading any text again.
     node.chunks.held.send_replace(true);
-    // The second round is a restart during the renewal.
-    for _ in 0..2 {
-        while_indexing(&node, folder.path(), async {
-            finds("other", 1).await;
-            let early = answer(&node, "nectar").await;
-            assert_eq!((&early["Total"], &early["Incomplete"]), (&json!(2), &json!(true)));
-            assert_eq!(early["Passages"][0][1], "nectar");
-            assert_eq!(answer(&node, "renamed").await["Total"], 0);
-        })
-        .await;
-    }
-    node.chunks.held.send_replace(false);
     while_indexing(&node, folder.path(), complete()).await;
 
     outdate(folder.path());
-    node.chunks.held.send_replace(true);
+    // Release 0.4.0 kept the index of its predecessor beside its own for a while.
+    std::fs::create_dir(folder.path().join("1.former")).unwrap();
+    let left = ["1/old.store", "1.former/old.store"].map(|name| folder.path().join(name));
+    left.iter().for_each(|file| std::fs::write(file, "old").unwrap());
     while_indexing(&node, folder.path(), async {
-        finds("nectar", 2).await;
-        add_ballast(&node, folder.path(), 1);
-        node.mkdir("common-files/change").await;
-        finds("nectar", 0).await;
-        node.eventually("the end of the former index", async || !former.exists()).await;
+        node.eventually("the name", async || answer(&node, "kept").await["Total"] == 1).await;
+        let early = answer(&node, "nectar").await;
+        assert_eq!(early["Total"], 0);
+        assert_eq!(early["Incomplete"], true);
+        assert!(!left.iter().any(|file| file.exists()));
+        node.chunks.held.send_replace(false);
+        complete().await;
     })
     .await;
     node.stop().await;
