@@ -35,7 +35,6 @@ mod texts;
 mod tokens;
 
 use columns::OpenColumns;
-use folders::NamedFolders;
 use matching::MatchClass;
 use segment_search::{BestMatches, SegmentSearch};
 pub(crate) use texts::TextEnd;
@@ -360,9 +359,7 @@ impl SearchIndex {
         scopes: &[SearchScope],
         count: usize,
     ) -> tantivy::Result<Vec<SearchHit>> {
-        let folders = NamedFolders::find(self, terms, scopes)?;
-        let mut hits =
-            self.best(count, |segment, best| segment.offer_matches(terms, scopes, &folders, best))?;
+        let mut hits = folders::best_matches(self, terms, scopes, count)?;
         let tops: BTreeSet<EntryId> = scopes.iter().map(|scope| scope.top.entry).collect();
         for hit in &mut hits {
             hit.chain.retain(|id| tops.contains(id));

@@ -150,14 +150,15 @@ pub(super) const COMPOUND_LETTERS_MAX: usize = 64;
 /// The number of terms after which the insides of a text's further words are not indexed.
 pub(super) const INNER_TERMS_MAX: usize = 200_000;
 
-/// The number of words up to which a query also looks at the names of the folders above an entry.
+/// The number of words up to which a gateway of release 0.4.0 checks the names of folders.
 pub(super) const FOLDER_WORDS_MAX: usize = 8;
 
 /// The number of names with a longer value that a search for a whole value looks past.
 pub(crate) const LONGER_VALUES_MAX: usize = 200;
 
-/// The number of folders that one word of a query can stand for.
-pub(super) const NAMED_FOLDERS_MAX: usize = 200;
+/// The number of folders up to which each round of a search reads all that a word stands for, and
+/// of the further candidates whose folders it reads otherwise. A last round reads all.
+pub(super) const NAMED_FOLDERS_ROUNDS: [usize; 3] = [200, 1_600, 12_800];
 
 /// The length of the longest runs of characters under which names and tags are indexed.
 pub(super) const GRAM_LETTERS: usize = 3;

@@ -26,6 +26,9 @@ pub(crate) struct SearchTerms {
     /// True if some words of `anywhere` may be in the names of the folders above an entry. The
     /// asker must then check each hit with [`super::SearchHit::rank_for`].
     pub(crate) with_folders: bool,
+    /// True if the asker makes that check for any number of words, which release 0.4.0 does not.
+    #[serde(default)]
+    pub(crate) checks_all_words: bool,
     /// True if the asker drops entries whose name or tags have a phrase only inside longer words.
     pub(crate) with_whole_words: bool,
     /// The user who wrote the current version. This selects only files.
@@ -90,7 +93,8 @@ impl SearchTerms {
     /// The list is empty if folders do not count.
     pub(crate) fn parts_of_folders(&self) -> Vec<Vec<String>> {
         let patterns = SearchPattern::parse(&self.anywhere);
-        if !self.with_folders || !(2..=limits::FOLDER_WORDS_MAX).contains(&patterns.len()) {
+        let is_checked = self.checks_all_words || patterns.len() <= limits::FOLDER_WORDS_MAX;
+        if !self.with_folders || !is_checked || patterns.len() < 2 {
             return Vec::new();
         }
         patterns.iter().map(|all| all.iter().map(SearchPattern::part_of_label).collect()).collect()

@@ -269,6 +269,7 @@ impl NodeSearchQuery {
             with_tags: caller.visible_notes().may_read(TAGS)?,
             with_typos: false,
             with_folders: true,
+            checks_all_words: true,
             with_whole_words: false,
             extensions: extensions.filter(|one| !one.is_empty()).collect(),
             kind: kind.map(i32::from),

@@ -6,7 +6,7 @@
 //! words are rare, the sets of subtrees and marks are filled in only for their few candidates.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use skep_metadata::wire::meta::v1::EntryKind;
 use skep_placement::ids::EntryId;
@@ -18,7 +18,7 @@ use super::candidates::CandidateSet;
 use super::document_set::DocumentSet;
 use super::folders::NamedFolders;
 use super::matching::PatternMatches;
-use super::tokens::{name_marks, tag_mark};
+use super::tokens::tag_mark;
 use super::{ACCOUNT, MTIME, SIZE, STORED_AT, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, term_of};
 use crate::search::limits;
 use crate::search::request::{SearchScope, SearchTerms};
@@ -122,14 +122,8 @@ impl SegmentSearch<'_> {
         Ok(())
     }
 
-    /// Offers the folders that have one of these parts in their names. Those with an equal name go
-    /// first, and then the newest.
-    pub(super) fn offer_folders(
-        &self,
-        parts: &[String],
-        scopes: &[SearchScope],
-        best: &mut BestMatches,
-    ) -> Result<()> {
+    /// Returns the folders that have one of these parts in their names.
+    pub(super) fn folders(&self, parts: &[String], scopes: &[SearchScope]) -> Result<DocumentSet> {
         let mut all = DocumentSet::empty(self.segment.max_doc());
         for part in parts {
             let mut names = CandidateSet::new(self.segment, self.fields.name)?.with_part(part)?;
@@ -149,21 +143,18 @@ impl SegmentSearch<'_> {
                 all.unite(&names.documents);
             }
         }
-        let marks = parts.iter().flat_map(|part| name_marks(part));
-        let marks = marks.map(|mark| Term::from_field_text(self.fields.marks, &mark));
-        let equal = SegmentFilter { search: self, among: None }.with_any(marks)?;
-        let mtimes = self.fields.columns.get(self.segment, MTIME)?;
-        all.for_each(|document| {
-            if !self.segment.is_deleted(document) {
-                let class = u8::from(equal.contains(document));
-                best.offer((
-                    class,
-                    mtimes.get_val(document),
-                    DocAddress::new(self.number, document),
-                ));
+        for document in all.ascending() {
+            if self.segment.is_deleted(document) {
+                all.remove(document);
             }
-        });
-        Ok(())
+        }
+        Ok(all)
+    }
+
+    /// Returns the documents of these entries.
+    pub(super) fn with_keys(&self, keys: &BTreeSet<SubtreeKey>) -> Result<DocumentSet> {
+        let terms = keys.iter().map(|key| term_of(self.fields.key, *key));
+        SegmentFilter { search: self, among: None }.with_any(terms)
     }
 
     /// Returns the documents in any of these subtrees.

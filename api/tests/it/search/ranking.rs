@@ -5,6 +5,7 @@ use tempfile::TempDir;
 
 use super::{find, while_indexing};
 use crate::harness::Node;
+use crate::people_fixtures::column;
 
 /// Stores files in `common-files`, each newer than the one before. Their folders must exist.
 async fn store(node: &Node, files: &[(&str, &str)]) {
@@ -143,7 +144,7 @@ async fn words_may_be_in_the_names_of_the_folders_above() {
     let files =
         [(offer, ""), (letter, "an offer"), ("Other/offer.txt", ""), ("a.txt", "Meier's offer")];
     store(&node, &files).await;
-    // There are more newer folders of this name than one word can stand for.
+    // There are more newer folders of this name than a search reads at first.
     let years = (0..210)
         .map(|n| json!({"Path": format!("common-files/Other/2024 {n}"), "Type": "COLLECTION"}));
     node.call_as(&admin, "POST", "/a/tree/create", json!({"Nodes": years.collect::<Vec<_>>()}))
@@ -164,6 +165,53 @@ async fn words_may_be_in_the_names_of_the_folders_above() {
         let renamed = ["Schulz/2024/offer.txt", "Schulz/letter.txt"];
         let cases: [(&str, &[&str]); 2] = [("Meier offer", &["a.txt"]), ("Schulz offer", &renamed)];
         expect(&node, "FreeString", &cases).await;
+    })
+    .await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_file_is_missed_however_many_folders_a_word_stands_for() {
+    let (node, folder) = (Node::start().await, TempDir::new().unwrap());
+    let admin = node.admin().await;
+    let create = async |paths: &[String]| {
+        for some in paths.chunks(100) {
+            let nodes = some.iter().map(|path| json!({"Path": path, "Type": "LEAF"}));
+            let request = json!({"Nodes": Vec::from_iter(nodes), "Recursive": true});
+            node.call_as(&admin, "POST", "/a/tree/create", request).await;
+        }
+    };
+    // Twelve customers have a price list, and all others a letter.
+    let name = |number: usize| if number.is_multiple_of(20) { "prices" } else { "letter" };
+    let offers = (0..240).map(|n| format!("common-files/client {n}/offers/{}", name(n)));
+    let mut offers: Vec<String> = offers.collect();
+    offers.sort();
+    create(&offers).await;
+    let deep = "common-files/one/two/three/four/five/six/seven/eight/nine/ten".to_owned();
+    create(std::slice::from_ref(&deep)).await;
+    let of_kind = |end: &str| Vec::from_iter(offers.iter().filter(|it| it.ends_with(end)).cloned());
+    let pages = async |words: &str, size: usize| {
+        // This waits until the index has caught up.
+        find(&node, &admin.token, json!({"FileName": "ten"})).await;
+        let mut found = Vec::new();
+        loop {
+            let asked = json!({"Query": {"FreeString": words}, "From": found.len(), "Size": size});
+            let page = node.call_as(&admin, "POST", "/a/search/nodes", asked).await;
+            found.extend(column(&page["Results"], "/Path"));
+            if page["Total"] == found.len() {
+                found.sort();
+                return found;
+            }
+        }
+    };
+    while_indexing(&node, folder.path(), async {
+        assert_eq!(pages("prices offers", 50).await, of_kind("prices"));
+        assert_eq!(pages("client offers letter", 50).await, of_kind("letter"));
+        // The leading candidates now all lie outside the folders.
+        create(&Vec::from_iter((0..250).map(|n| format!("common-files/prices {n}")))).await;
+        assert_eq!(pages("prices offers", 5).await, of_kind("prices"));
+        let words = deep.trim_start_matches("common-files/").replace('/', " ");
+        assert_eq!(pages(&words, 50).await, std::slice::from_ref(&deep));
     })
     .await;
     node.stop().await;
