@@ -4,6 +4,7 @@
 //! `X-COOL-` are Collabora's, and OnlyOffice sends them under their older names, with `X-LOOL-`.
 
 mod file_info;
+mod last_save;
 mod locking;
 mod put_file;
 
@@ -16,6 +17,7 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use skep_ports::error_code::{ErrorCode, Failure};
 use skep_ports::secret::Secret;
 
+use self::last_save::LastSave;
 use self::locking::LockCall;
 use crate::app::App;
 use crate::auth::credentials::Credentials;
@@ -82,9 +84,17 @@ async fn serve(
     let (parts, body) = request.into_parts();
     let secret = access_token(&parts)?;
     let id = parse_entry_id(id).map_err(|_malformed| Failure::not_found("this file"))?;
-    let document = Box::pin(Document::of_call(app, id, &secret, context)).await?;
+    let caller = Box::pin(Document::authenticate(app, id, &secret, context)).await;
     let headers = &parts.headers;
-    match WopiCall::of(&parts) {
+    let call = WopiCall::of(&parts);
+    if matches!(call, WopiCall::PutFile)
+        && put_file::is_last(headers)
+        && let Some(last) = LastSave::of(app, id, &secret)?
+    {
+        return Box::pin(last.answer(caller, headers, body)).await;
+    }
+    let document = Box::pin(Document::find(caller?, id)).await?;
+    match call {
         WopiCall::CheckFileInfo => Box::pin(file_info::answer(&document)).await,
         WopiCall::GetFile => Box::pin(get_file(&document, &parts)).await,
         WopiCall::PutFile => Box::pin(put_file::answer(&document, headers, body)).await,

@@ -159,6 +159,11 @@ impl Caller {
         Ok(Self { who: Arc::new(visitor), ..self.clone() })
     }
 
+    /// Returns the person for whom an office editor acts, without the scope of its token.
+    pub(crate) fn without_scopes(&self) -> Self {
+        Self { who: Arc::new(self.who.without_scopes()), ..self.continued() }
+    }
+
     /// Like [`Self::as_if`], for a whole request. The audit log then names this method and path.
     pub(crate) fn admitted_as(&self, method: &str, path: &str) -> Result<Self, Failure> {
         let mut caller = self.as_if(method, path)?;

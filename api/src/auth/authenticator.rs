@@ -132,6 +132,15 @@ impl SignedIn {
         }
     }
 
+    /// Returns the same user with all of their rights, for as long as the token lasts.
+    pub(crate) fn without_scopes(&self) -> Self {
+        Self {
+            identity: Identity { scopes: Vec::new(), ..self.identity.clone() },
+            method: SignInMethod::Job { token: self.token_hash(), credential: self.credential() },
+            ..self.clone()
+        }
+    }
+
     /// Returns true for an operator who runs the CLI on a node.
     pub(crate) fn is_operator(&self) -> bool {
         self.method == SignInMethod::Operator

@@ -76,6 +76,8 @@ pub(crate) struct DescribedUpload {
     pub(crate) visitor_marks: Vec<Bytes>,
     /// See [`PutExtras::editor`].
     pub(crate) editor: Option<Box<EditorSave>>,
+    /// The amount by which the file may exceed each quota of bytes.
+    pub(crate) overdraft_bytes: u64,
     pub(crate) screen: Option<BodyScreen>,
 }
 
@@ -159,13 +161,15 @@ impl DescribedUpload {
         path: &UserPath,
         body: Body,
     ) -> Result<PutResult, Failure> {
-        let Self { mut request, mut digests, total_length, visitor_marks, editor, screen } = self;
+        let Self { mut request, mut digests, total_length, visitor_marks, editor, screen, .. } =
+            self;
         if total_length.is_some_and(|total| *request.expected_length.get_or_insert(total) != total)
         {
             let why = "OC-Total-Length: the body has another length";
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
-        let proof = caller.at::<WriteContent>(path)?;
+        let place = caller.place(path.clone())?.with_overdraft(self.overdraft_bytes);
+        let proof = caller.authorize::<WriteContent, _>(place)?;
         request.expected_md5 = digests.take_md5();
         // rclone sends a SHA-1 to an ownCloud server, and later compares the MD5.
         let extras = digests.checksum().map_or_else(PutExtras::default, |checksum| PutExtras {

@@ -17,6 +17,7 @@ use skep_ports::error_code::{ErrorCode, Failure};
 use skep_ports::secret::Secret;
 
 use super::health;
+use super::read_only::ReadOnlyReason;
 use crate::app::{App, Caller};
 use crate::auth::authenticator::by_token_hash;
 use crate::auth::rights::{ReadContent, ReadTree, WriteContent, WriteTree, if_allowed};
@@ -24,9 +25,9 @@ use crate::auth::token;
 use crate::request::context::RequestContext;
 use crate::service::content::{OpenFile, OpenRequest};
 use crate::service::files::locks::LocksBelow;
-use crate::service::files::tree::entry_of;
+use crate::service::files::tree::{StatRequest, entry_id, entry_of};
 use crate::service::id_bytes;
-use crate::service::paths::by_id::place_of_uuid;
+use crate::service::paths::by_id::{place_of_lineage, place_of_uuid};
 use crate::service::paths::place::{Place, RECYCLE_BIN};
 use crate::service::paths::user_path::UserPath;
 
@@ -34,8 +35,6 @@ use crate::service::paths::user_path::UserPath;
 pub(crate) struct Document {
     pub(crate) caller: Caller,
     pub(crate) place: Place,
-    /// The stamp at which the editor's token was issued.
-    pub(crate) opened_at: u64,
     id: EntryId,
 }
 
@@ -53,13 +52,13 @@ pub(crate) enum LockChange<'a> {
 }
 
 impl Document {
-    /// Authenticates a call of the editor.
-    pub(crate) async fn of_call(
+    /// Authenticates a call of the editor, and returns the person for whom it acts.
+    pub(crate) async fn authenticate(
         app: &App,
         id: EntryId,
         secret: &Secret,
         context: &RequestContext,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Caller, Failure> {
         context.asked_as("");
         let view = app.service().metadata().system(context.deadline()).await?;
         let settings = view.office()?.ok_or_else(|| Failure::not_found(&id.to_string()))?;
@@ -82,16 +81,23 @@ impl Document {
         let facts = Arc::make_mut(&mut context.facts);
         facts.address = context.remote.to_canonical().to_string();
         facts.user_agent = record.user_agent;
-        let opened_at = record.created_at;
-        Ok(Self { opened_at, ..Self::find(app.caller_for(who, view, &context).await?, id).await? })
+        app.caller_for(who, view, &context).await
     }
 
-    pub(super) async fn find(caller: Caller, id: EntryId) -> Result<Self, Failure> {
+    pub(crate) async fn find(caller: Caller, id: EntryId) -> Result<Self, Failure> {
         let place = place_of_uuid(&caller, id).await?;
         if place.is_in_recycle_bin() || is_in_inner_bin(&caller, &place).await? {
             return Err(Failure::not_found(&id.to_string()));
         }
-        Ok(Self { caller, place, opened_at: 0, id })
+        Ok(Self { caller, place, id })
+    }
+
+    /// Like [`Document::find`], but follows the file into a recycle bin or to another datasource.
+    pub(super) async fn trace(caller: Caller, id: EntryId) -> Result<Self, Failure> {
+        let place = place_of_lineage(&caller, &id.to_string()).await?;
+        let proof = caller.authorize(place.clone())?;
+        let entry = caller.service().stat(proof, StatRequest::default(), caller.context()).await?;
+        Ok(Self { caller, place, id: entry_id(&entry) })
     }
 
     /// Opens the current version, if the policies allow the person a download.
@@ -122,13 +128,28 @@ impl Document {
         Precondition { entry: id_bytes(self.id.0), ..Precondition::default() }
     }
 
-    /// Returns true if rights, policies and locks allow a save. A versioned bucket allows none.
-    pub(crate) async fn may_write(&self) -> Result<bool, Failure> {
-        let Some(caller) = if_allowed(self.uploader())? else { return Ok(false) };
-        if !caller.may::<WriteContent>(&self.place) || self.current().await?.object_id().is_some() {
-            return Ok(false);
+    /// Returns the reason why rights, policies or locks allow no save. Quotas are none, because
+    /// they are checked only at the opening.
+    pub(crate) async fn obstacle(&self) -> Result<Option<ReadOnlyReason>, Failure> {
+        if !self.may_change().await? {
+            let datasource = self.caller.view().whole_datasource(self.place.datasource())?;
+            let is_frozen = datasource.is_some_and(|record| record.frozen);
+            return Ok(Some(if is_frozen {
+                ReadOnlyReason::Frozen
+            } else {
+                ReadOnlyReason::Rights
+            }));
         }
-        if self.locks().await?.iter().any(|lock| lock.kind() != LockKind::Editor) {
+        if self.current().await?.object_id().is_some() {
+            return Ok(Some(ReadOnlyReason::Bucket));
+        }
+        let is_locked = self.locks().await?.iter().any(|lock| lock.kind() != LockKind::Editor);
+        Ok(is_locked.then_some(ReadOnlyReason::Locked))
+    }
+
+    async fn may_change(&self) -> Result<bool, Failure> {
+        let Some(caller) = if_allowed(self.uploader())? else { return Ok(false) };
+        if !caller.may::<WriteContent>(&self.place) {
             return Ok(false);
         }
         let mut proof = caller.authorize::<ReadTree, _>(self.place.clone())?;

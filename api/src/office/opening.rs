@@ -5,6 +5,7 @@ use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::document::Document;
+use super::read_only::{ReadOnlyReason, lack_of_room};
 use super::{discovery, limits, settings};
 use crate::app::Caller;
 use crate::service::files::tree::{StatRequest, entry_id, parse_entry_id};
@@ -40,6 +41,10 @@ pub(crate) struct OfficeForm {
     uuid: String,
     /// The file's name.
     name: String,
+    /// The reason why the file opens only for viewing, although the editor could edit it. It is
+    /// absent if the request has `ReadOnly`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    read_only_reason: Option<ReadOnlyReason>,
 }
 
 /// Issues a token for a file. The editor can export, so this needs the right to download.
@@ -66,8 +71,12 @@ pub(crate) async fn open(caller: &Caller, sent: OfficeOpenRequest) -> Result<Off
     let file = document.download().await?;
     // The editor would be refused too, but cannot tell the person why.
     file.check_verdict().await?;
+    let mut reason = if sent.read_only { None } else { document.obstacle().await? };
+    if !sent.read_only && reason.is_none() {
+        reason = Box::pin(lack_of_room(caller, &document.place, file.size())).await?;
+    }
+    let may_write = !sent.read_only && reason.is_none();
     let name = file.entry.name;
-    let may_write = !sent.read_only && document.may_write().await?;
     let wopi_src = format!("{}/_/wopi/files/{id}", settings.skep_url);
     let found = discovery::cached(caller.app(), settings).await?;
     let extension = name.rsplit_once('.').unwrap_or_default().1.to_ascii_lowercase();
@@ -78,7 +87,7 @@ pub(crate) async fn open(caller: &Caller, sent: OfficeOpenRequest) -> Result<Off
         Failure::new(ErrorCode::BadRequest, why)
     })?;
     let scope = format!("node:{id}:{}", if may_write { "rw" } else { "r" });
-    let token = editor_token::issue(caller, scope, limits::TOKEN_LIFETIME).await?;
+    let token = editor_token::issue(caller, scope, &name, limits::TOKEN_LIFETIME).await?;
     Ok(OfficeForm {
         url: discovery::address(template, &wopi_src, language),
         access_token: token.secret.expose().to_owned(),
@@ -86,5 +95,6 @@ pub(crate) async fn open(caller: &Caller, sent: OfficeOpenRequest) -> Result<Off
         wopi_src,
         uuid: id.to_string(),
         name,
+        read_only_reason: reason.filter(|_| editing.is_some()),
     })
 }

@@ -1,7 +1,8 @@
 //! Watches, inboxes and the activity of files and people.
 //!
 //! Invariant: stored notices contain only ids. A notice is shown only if the reader may see the
-//! entry or share that it is about, according to rights that were read after the notice was.
+//! entry or share that it is about, according to rights that were read after the notice was. The
+//! exception is a [`refused_save`], whose notice has a name that its reader already knows.
 //!
 //! A *watch* is a user's subscription to the changes or reads of an entry. A *notice* is the stored
 //! record of one event, and is shown to clients as an *activity*.
@@ -15,6 +16,7 @@ mod mass_change;
 mod mentions;
 mod notify;
 pub(crate) mod reads;
+pub(crate) mod refused_save;
 pub(crate) mod shown;
 pub(crate) mod worker;
 

@@ -178,8 +178,7 @@ impl Service {
             }
         } else {
             let growth;
-            (pin, growth) =
-                Box::pin(self.check_before_body(proof, request, extras, context)).await?;
+            (pin, growth) = Box::pin(self.check_before_body(proof, request, context)).await?;
             if request.expected_length.is_none() {
                 body = self.within_quota(proof, growth, body)?;
             }
@@ -199,7 +198,6 @@ impl Service {
         &self,
         proof: &mut Authorized<WriteContent, Place>,
         request: &PutRequest,
-        extras: &PutExtras,
         context: &RequestContext,
     ) -> Result<(UploadPin, Growth), Failure> {
         let (pin, found) = self.take_pin(proof, context).await?;
@@ -219,9 +217,7 @@ impl Service {
                 checked => checked?,
             }
         };
-        // Only the commit knows whether an editor's last save may exceed a quota.
-        let is_last_save = extras.editor.as_ref().is_some_and(|save| save.is_last);
-        let bytes = request.expected_length.filter(|_| !is_last_save);
+        let bytes = request.expected_length;
         self.refuse_over_quota(proof, Growth { bytes, ..growth }, context).await?;
         Ok((pin, growth))
     }

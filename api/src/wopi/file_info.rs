@@ -12,7 +12,7 @@ use crate::service::paths::instant;
 /// Sends only fields of Microsoft's schema, since its validator may refuse others.
 pub(super) async fn answer(document: &Document) -> Result<Response, Failure> {
     let file = document.current().await?;
-    let may_write = document.may_write().await?;
+    let may_write = document.obstacle().await?.is_none();
     let caller = &document.caller;
     let user = caller.view().user(caller.user())?.unwrap_or_default();
     Ok(wire::answer(json!({

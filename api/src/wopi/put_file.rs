@@ -7,6 +7,7 @@ use axum::body::Body;
 use axum::response::Response;
 use http::HeaderMap;
 use serde_json::json;
+use skep_metadata::state::limits::EDITOR_OVERDRAFT_BYTES;
 use skep_metadata::wire::meta::v1::EditorSave;
 use skep_ports::error_code::{ErrorCode, Failure};
 
@@ -33,12 +34,13 @@ pub(super) async fn answer(
             "" => 0,
             time => instant::parse(time).unwrap_or(NO_VERSION).max(NO_VERSION),
         },
-        is_last: !lock.is_empty() && extension(headers, "isexitsave").eq_ignore_ascii_case("true"),
+        is_last: !lock.is_empty() && is_last(headers),
         restoring_version: id_bytes(caller.service().draw_version().0),
-        opened_at: document.opened_at,
+        ..EditorSave::default()
     };
     let mut upload = DescribedUpload::of(headers)?;
     upload.request.condition = Some(document.same_file());
+    upload.overdraft_bytes = EDITOR_OVERDRAFT_BYTES;
     let before = document.current().await?.version;
     // An editor that has missed the answer to a save keeps sending the time from before it.
     if ![0, before.created_at].contains(&save.based_at)
@@ -68,6 +70,11 @@ pub(super) async fn answer(
     let mut response = wire::answer(json!({ "LastModifiedTime": file_info::time(stamp) }));
     set_header(&mut response, ITEM_VERSION, &version);
     Ok(response)
+}
+
+/// Returns true if the editor saves because everybody has left.
+pub(super) fn is_last(headers: &HeaderMap) -> bool {
+    extension(headers, "isexitsave").eq_ignore_ascii_case("true")
 }
 
 /// Returns one of the headers that Collabora has added to WOPI.

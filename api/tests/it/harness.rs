@@ -97,6 +97,8 @@ pub(crate) struct FakeChunks {
     pub(crate) client_reads: AtomicU64,
     /// The number of writes that have started.
     pub(crate) writes: AtomicU64,
+    /// Makes the devices report that they have no room.
+    pub(crate) is_full: AtomicBool,
     /// While this is true, reads and checks of uploads block. Each one holds a receiver.
     pub(crate) held: watch::Sender<bool>,
     /// While this is true, commits wait before they are proposed. Each one holds a receiver.
@@ -174,6 +176,7 @@ impl FakeChunks {
             reads: AtomicU64::default(),
             client_reads: AtomicU64::default(),
             writes: AtomicU64::default(),
+            is_full: AtomicBool::default(),
             held: watch::channel(false).0,
             held_commits: watch::channel(false).0,
         }
@@ -210,7 +213,7 @@ impl FakeChunks {
 
 impl ChunkIo for FakeChunks {
     fn room_bytes(&self, _datasource: DatasourceId) -> Option<u64> {
-        None
+        self.is_full.load(Ordering::Relaxed).then_some(0)
     }
 
     fn write<'a>(

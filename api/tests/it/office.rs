@@ -1,6 +1,8 @@
 //! Tests office editing: the editor's tokens here, and its set-up, locks and saves below.
 
 mod locks;
+mod quotas;
+mod refused_saves;
 mod saves;
 mod set_up;
 

@@ -97,6 +97,15 @@ test('a click only views slides, and a colleague unlocks an open file @long', as
     await write(tab, 'two');
     expect(String(await bob.get(path))).toMatch(/one\n.*two$/);
 
+    const own = 'personal-files/Own.docx';
+    await bob.put(own, 'a document');
+    await admin.call('PUT', `/a/user/${bob.login}`, { Attributes: { 'skep:quota_bytes': '5' } });
+    await page.goto('/f/personal-files');
+    const limited = page.waitForEvent('popup');
+    await choose(page, 'Own.docx', 'Edit');
+    await expect((await limited).getByRole('status')).toContainText('the quota is used up');
+    await expect((await limited).frameLocator('iframe').getByText('Viewing Own')).toBeVisible();
+
     await page.context().clearCookies();
     await signIn(page, admin, '/admin/office');
     await expect(page.getByText(`Browsers open it at ${editor.url}`)).toBeVisible();

@@ -28,7 +28,8 @@ pub(crate) fn groups_of(caller: &Caller) -> Result<BTreeSet<DatasourceId>, Failu
             add(caller.view().workspace(id)?.unwrap_or_default());
         }
     }
-    if caller.is_admin() {
+    // Somebody without any workspace can still be told about a refused save.
+    if caller.is_admin() || groups.is_empty() {
         groups.extend(administrators_group(caller.view())?);
     }
     // A link has no chat, and a broken share can name a deleted datasource.

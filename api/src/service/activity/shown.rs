@@ -13,9 +13,9 @@ use skep_placement::ids::{DatasourceId, EntryId};
 use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
-use super::PeopleAnswers;
 use super::former_names::{MoveEffect, NamedEntry};
 use super::mass_change::announce::preview_path;
+use super::{PeopleAnswers, refused_save};
 use crate::app::Caller;
 use crate::auth::rights::if_allowed;
 use crate::limits;
@@ -31,7 +31,8 @@ use crate::service::people::outsiders::{Outsiders, SOMEBODY};
 pub(crate) struct ActivityItem {
     /// The same text on every node, by which clients recognise an activity.
     id: String,
-    /// Create, Update, Move, Delete, Read, UpdateComment, Mention, Share, Remove, Flag or Block.
+    /// Create, Update, Move, Delete, Read, UpdateComment, Mention, Share, Remove, Flag, Block or
+    /// Reject.
     #[serde(rename = "type")]
     kind: &'static str,
     /// A sentence in plain text.
@@ -163,6 +164,10 @@ impl NoticeReader<'_> {
                 _ => {}
             }
             party_of(&named.found, named.name_at(notice.stamp))
+        } else if refused_save::is_reported_by(notice) {
+            let (words, file) = self.unsaved(notice)?;
+            (kind, verb) = ("Reject", words);
+            file
         } else if is_mass_change {
             if !self.caller.is_admin() && record_id(&notice.actor) != self.caller.user() {
                 return Ok(None);
@@ -191,6 +196,22 @@ impl NoticeReader<'_> {
         }))
     }
 
+    /// Returns the words for a refused save, and its copy or else its document.
+    fn unsaved(&self, notice: &NoticeRecord) -> Result<(&'static str, ActivityParty), Failure> {
+        let name = Some(notice.file_name.clone()).filter(|name| !name.is_empty());
+        let party = |kind, name, href| ActivityParty { kind, id: String::new(), name, href };
+        let Some(home) = self.caller.view().workspace(record_id(&notice.workspace))? else {
+            let name = name.unwrap_or_else(|| "a document".to_owned());
+            let document = party("Document", name, String::new());
+            return Ok(("could not save your last changes to", document));
+        };
+        let copy = match name {
+            Some(name) => party("Document", name.clone(), format!("{}/{name}", home.slug)),
+            None => party("Folder", home.label, home.slug),
+        };
+        Ok(("could not save a document, but your changes are in", copy))
+    }
+
     fn share(&self, notice: &NoticeRecord) -> Result<Option<ActivityParty>, Failure> {
         let id = record_id(&notice.workspace);
         let can_open = self.open.contains(&notice.workspace);
@@ -205,8 +226,9 @@ impl NoticeReader<'_> {
     }
 
     fn actor(&self, notice: &NoticeRecord) -> Result<ActivityParty, Failure> {
-        if notice.kind() == NoticeKind::Infected {
-            let name = "The virus scanner".to_owned();
+        let is_editor = refused_save::is_reported_by(notice);
+        if is_editor || notice.kind() == NoticeKind::Infected {
+            let name = if is_editor { "The office editor" } else { "The virus scanner" }.to_owned();
             let kind = "Application";
             return Ok(ActivityParty { kind, name, id: String::new(), href: String::new() });
         }

@@ -270,7 +270,9 @@ impl Service {
             .filter(|record| record.quota_bytes != 0 || record.quota_entries != 0);
         let Some(record) = record else { return Ok(None) };
         let code = code_of(&view, &record, bytes.unwrap_or(u64::MAX))?;
-        Ok(Some(DatasourceQuota { record: record.as_ref().clone(), code }))
+        let quota_bytes = place.raised_quota(record.quota_bytes);
+        let record = DatasourceRecord { quota_bytes, ..record.as_ref().clone() };
+        Ok(Some(DatasourceQuota { record, code }))
     }
 }
 

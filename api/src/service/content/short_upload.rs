@@ -44,7 +44,7 @@ pub(super) async fn store(
     let body = service.arriving.limit(proof.quotas(), body);
     let writing = service.write_body(&place, write_request(proof, request, extras, context), body);
     let checking = async {
-        let (pin, _growth) = service.check_before_body(proof, request, extras, context).await?;
+        let (pin, _growth) = service.check_before_body(proof, request, context).await?;
         if extras.implicit_parents { service.loosened(pin, &place, context).await } else { Ok(pin) }
     };
     // The check begins first, while the request still has its read ids. Its error takes precedence.

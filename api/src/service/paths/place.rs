@@ -48,6 +48,8 @@ pub struct Place {
     home_of: Option<RecordId>,
     /// The quotas of the home folder and, for a share, of the parent workspace.
     outer_quotas: Vec<QuotaLimit>,
+    /// The amount by which each quota of bytes is raised.
+    overdraft_bytes: u64,
     /// The stamp of the past instant being viewed, or `None` for the present.
     at: Option<u64>,
     path: UserPath,
@@ -126,6 +128,9 @@ impl Subject for Place {
             quotas.push(QuotaLimit { root: Some(self.root()), bytes_max, entries_max, name });
         }
         quotas.extend(self.outer_quotas.iter().cloned());
+        for quota in &mut quotas {
+            quota.bytes_max = self.raised_quota(quota.bytes_max);
+        }
         quotas
     }
 }
@@ -182,6 +187,16 @@ impl Place {
         Self { at: Some(at), ..self }
     }
 
+    /// Lets a write exceed each quota of bytes by this much.
+    pub(crate) fn with_overdraft(self, overdraft_bytes: u64) -> Self {
+        Self { overdraft_bytes, ..self }
+    }
+
+    /// Adds the overdraft to a quota of bytes, unless that is 0 and so unlimited.
+    pub(crate) fn raised_quota(&self, bytes_max: u64) -> u64 {
+        if bytes_max == 0 { 0 } else { bytes_max.saturating_add(self.overdraft_bytes) }
+    }
+
     /// Returns the instant to use in queries, or 0 for the present.
     pub(crate) fn instant(&self) -> u64 {
         self.at.unwrap_or(0)
@@ -217,6 +232,7 @@ impl Place {
             root: EntryPath::default(),
             home_of: None,
             outer_quotas: Vec::new(),
+            overdraft_bytes: 0,
             at: None,
             path,
             route: PartRoute::Recorded,

@@ -11,10 +11,12 @@ use crate::app::Caller;
 use crate::auth::steps;
 
 /// Issues a token with one scope. It is not part of the caller's session, because an editor saves
-/// after the last tab has closed. It does end with a personal token that has asked for it.
+/// after the last tab has closed. It does end with a personal token that has asked for it. Its
+/// label is the file's name, by which a notice can call a file that the person no longer sees.
 pub(crate) async fn issue(
     caller: &Caller,
     scope: String,
+    file_name: &str,
     lifetime: Duration,
 ) -> Result<NewToken, Failure> {
     let proof = caller.own()?;
@@ -30,7 +32,7 @@ pub(crate) async fn issue(
         impersonator_revision: used.impersonator_revision,
         user: user.id,
         user_revision: user.revision,
-        label: scope.clone(),
+        label: file_name.to_owned(),
         scopes: vec![scope],
         ..TokenRecord::default()
     };

@@ -151,39 +151,6 @@ async fn an_editor_whose_lock_was_broken_saves_on_and_can_overwrite_when_asked()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_last_save_exceeds_a_quota_once_for_its_token() {
-    let own = "personal-files/own/a.txt";
-    let (office, _editor) = Office::editing(&[own]).await;
-    let Office { node, admin, ana, .. } = &office;
-    let quota = json!({"Attributes": {"skep:quota_bytes": "10"}});
-    node.call_as(admin, "PUT", "/a/user/ana", quota).await;
-    let mut spent = Vec::new();
-    let last = [(LOCK, "a"), ("x-cool-wopi-isexitsave", "true")];
-    // The sizes take the three paths of an upload. In the second round, the lock has been lost.
-    for (size, is_locked) in [(100, true), (60_000, false), (300_000, true)] {
-        let session = office.edit(ana, own).await;
-        if is_locked {
-            office.expect_wopi(&session, "LOCK a 200").await;
-        }
-        let base = office.info(&session).await;
-        let work = "x".repeat(size);
-        assert_eq!(office.save(&session, &base, &work).await.status, 413);
-        for _attempt in 0..2 {
-            office.save_last(&session, &base, &work).await;
-        }
-        spent.push(session);
-        for session in &spent {
-            office.expect_wopi(session, "LOCK a 200\nUNLOCK a 200\nLOCK a 200").await;
-            assert_eq!(office.wopi(session, "PUT", &last, &format!("{work}y")).await.status, 413);
-            office.expect_wopi(session, "UNLOCK a 200").await;
-        }
-        assert_eq!(office.dav(ana, "GET", own, "").await.text(), work);
-    }
-    office.expect(ana, "PUT personal-files/b.txt more 507").await;
-    office.node.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_editor_without_timestamps_goes_on_until_somebody_else_writes() {
     let (office, _editor) = Office::editing(&[FILE]).await;
     let Office { node, admin, ana, bob } = &office;

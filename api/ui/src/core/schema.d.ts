@@ -665,6 +665,7 @@ export interface components {
             AccessToken: string;
             AccessTokenTtl: string;
             Name: string;
+            ReadOnlyReason?: components["schemas"]["ReadOnlyReason"] | null;
             Url: string;
             Uuid: string;
             WopiSrc: string;
@@ -773,6 +774,7 @@ export interface components {
             ready: boolean;
             reasons: string[];
         };
+        ReadOnlyReason: "Rights" | "Frozen" | "Bucket" | "Locked" | "Quota" | "Disks";
         restACLCollection: {
             ACLs: components["schemas"]["idmACL"][];
             DeletedPaths?: components["schemas"]["DeletedPath"][] | null;

@@ -24,7 +24,11 @@ export const visitorOf = (link?: string) =>
 /** The server sends this in place of a person from whom the caller is kept apart. */
 const SOMEBODY = 'Somebody';
 export const translatedName = (name: string) =>
-  name === SOMEBODY ? t`Somebody` : name === 'The virus scanner' ? t`The virus scanner` : name;
+  new Map([
+    [SOMEBODY, t`Somebody`],
+    ['The office editor', t`The office editor`],
+    ['The virus scanner', t`The virus scanner`],
+  ]).get(name) ?? name;
 
 /** Returns the login until the name has arrived, and also if the person is hidden or deleted. */
 export function displayNameOf(login: string) {

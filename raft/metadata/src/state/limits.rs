@@ -345,6 +345,10 @@ pub(crate) const OFFICE_SETTINGS_BYTES_MAX: usize = 64 * 1024;
 pub(crate) const EDITOR_LOCK_BYTES_MAX: usize = 1_024;
 /// The lifetime of an editor's lock, as WOPI fixes it.
 pub const EDITOR_LOCK_SECONDS: u64 = 30 * 60;
+
+/// The amount by which an office editor's saves may exceed each quota of bytes. A document is
+/// opened for editing only below all of them.
+pub const EDITOR_OVERDRAFT_BYTES: u64 = 1 << 30;
 /// The maximum number of stored policy groups.
 pub(crate) const POLICY_GROUPS_MAX: u64 = 256;
 /// The maximum encoded size of a policy group.

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{Played, Player};
 use crate::across_protocols::checks::{Fault, Property};
 use crate::across_protocols::oracle::Reader;
-use crate::across_protocols::places::Spot;
+use crate::across_protocols::places::{Area, Spot};
 use crate::across_protocols::protocols::Protocol;
 use crate::across_protocols::steps::{Actor, Content, User};
 use crate::harness::stand_in_editor::{EditorSession, StandInEditor};
@@ -64,6 +64,9 @@ impl Player<'_> {
         let saved = world.send("editor", session.request("PUT", &headers), &content.text()).await;
         world.send("editor", session.request("UNLOCK", &headers), "").await;
         if saved.status != 200 {
+            if is_last {
+                Box::pin(self.note_unsaved_copy(user, &session, content)).await?;
+            }
             return Ok(false);
         }
         let found = self.now().find(&session.uuid).map(|(at, current)| (at.clone(), current));
@@ -90,6 +93,24 @@ impl Player<'_> {
             saved.header("x-wopi-itemversion").clone_into(&mut document.version);
         }
         Ok(true)
+    }
+
+    /// A refused last save may go to its author's home, if the author may read the document.
+    async fn note_unsaved_copy(
+        &mut self,
+        user: User,
+        session: &EditorSession,
+        content: Content,
+    ) -> Result<(), Fault> {
+        let mut files = self.look().await.tree().into_iter();
+        let copy = files.find(|(at, it)| *it == content && at.area == Area::Home(user));
+        let Some((copy, _)) = copy else { return Ok(()) };
+        if let Some((_, current)) = self.now().find(&session.uuid) {
+            let is_given = self.oracle.may_read(Reader::User(user), current);
+            Property::Readers.require(is_given, || format!("{user:?} keeps {current:?}"))?;
+        }
+        self.oracle.write(&copy, content);
+        Ok(())
     }
 
     /// Reads with every token that the editor was ever given.

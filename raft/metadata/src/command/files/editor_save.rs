@@ -6,7 +6,7 @@
 //!   A broken lock still counts while nobody else has changed the file.
 //! - A last save is never lost to a conflict, and never displaces newer work: it becomes a version,
 //!   and the same command makes the newer content current again.
-//! - A last save exceeds the quota of a folder at most once for one token.
+//! - At level 5, a last save exceeds the quota of a folder at most once for one token.
 
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{ContentId, RecordId, VersionId};

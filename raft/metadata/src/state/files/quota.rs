@@ -2,8 +2,9 @@
 //!
 //! Invariants: a command that increases usage never leaves it above a quota. Usage that is already
 //! above a quota may still shrink. Quotas never block internal maintenance of accepted data, such
-//! as re-encoding, or moving an entry to the recycle bin. The one exception is an office editor's
-//! last save, which may exceed the byte quotas of folders, but no other limit.
+//! as re-encoding, or moving an entry to the recycle bin. An office editor's saves have higher
+//! limits of bytes: the gateway raises those of folders, and [`before`] that of the datasource. At
+//! level 5, a last save may exceed the byte quotas of folders instead.
 
 use skep_placement::ids::EntryId;
 
@@ -12,9 +13,9 @@ use crate::level::Level;
 use crate::state::access::reach::BIN;
 use crate::state::files::path::{self, Lookup};
 use crate::state::files::{allowance, quota_charge};
-use crate::state::read;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
+use crate::state::{limits, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::{
@@ -27,7 +28,7 @@ pub(crate) struct UsageBefore<'a> {
     folders: Vec<FolderUsage<'a>>,
     datasource: Option<(DatasourceLimits, GroupTotals)>,
     device_room_bytes: Option<u64>,
-    /// The command, if it is an office editor's last save.
+    /// The command, if it is an office editor's last save at level 5.
     last_save: Option<&'a PutFile>,
 }
 
@@ -49,15 +50,30 @@ pub(crate) fn before<'a>(
         folders.push(FolderUsage { quota, root, was: folder_usage(transaction, root)? });
     }
     let limits = if is_maintenance(command) { None } else { transaction.get(&LimitsKey {})? };
+    let save = editor_save(command);
+    let may_overdraw = save.is_some() && transaction.level() >= Level::SIX;
+    let limits = if may_overdraw { limits.map(with_overdraft) } else { limits };
     let datasource = limits.map(|limits| (limits, transaction.totals()));
-    let last_save = last_save(command).filter(|_| transaction.level() >= Level::FIVE);
+    let last_save = save
+        .filter(|put| put.editor.as_ref().is_some_and(|it| it.is_last))
+        .filter(|_| transaction.level() == Level::FIVE);
     Ok(UsageBefore { folders, datasource, device_room_bytes: command.device_room_bytes, last_save })
 }
 
-fn last_save(command: &Command) -> Option<&PutFile> {
+fn editor_save(command: &Command) -> Option<&PutFile> {
     let Some(What::Tree(TreeCommand { what: Some(what) })) = &command.what else { return None };
     let tree_command::What::PutFile(put) = what else { return None };
-    put.editor.as_ref()?.is_last.then_some(put)
+    put.editor.is_some().then_some(put)
+}
+
+fn with_overdraft(mut raised: DatasourceLimits) -> DatasourceLimits {
+    if raised.stored_bytes_max != 0 {
+        let allowed = raised.allowance.as_mut().map(|allowance| &mut allowance.stored_bytes);
+        for bytes in allowed.into_iter().chain([&mut raised.stored_bytes_max]) {
+            *bytes = bytes.saturating_add(limits::EDITOR_OVERDRAFT_BYTES);
+        }
+    }
+    raised
 }
 
 /// Rejects a command that has increased usage beyond a quota. If it is a last save that exceeds
