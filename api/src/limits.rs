@@ -374,6 +374,14 @@ pub const ACL_ROWS: usize = 10_000;
 pub const ACL_ROWS_EXAMINED: usize = 1_000_000;
 /// The maximum number of queries in one search for access rights, and of actions in each.
 pub const ACL_QUERIES: usize = 64;
+/// The maximum number of restricted entries among which the status looks for single files.
+pub(crate) const FILE_RULES_EXAMINED: usize = 10_000;
+/// The maximum number of files with a rule of their own that the status names.
+pub(crate) const FILE_RULES_SHOWN: usize = 20;
+/// The number of restricted entries after which the closing of old copies stores its progress.
+pub(crate) const COPY_CLOSING_STEP: usize = 100;
+/// The maximum number of pages of similar names in which it looks for the copies of one file.
+pub(crate) const COPY_CLOSING_PAGES: usize = 100;
 
 /// The maximum number of items that one request selects for a share.
 pub const SHARE_ROOTS: usize = 64;

@@ -61,6 +61,7 @@ pub(crate) mod sync_folder;
 mod system_turns;
 pub mod workspaces;
 
+pub use self::access::file_rules::findings::file_rule_warnings;
 pub use self::objects::findings::bucket_findings;
 pub use self::sign_in::key_pairs::KeyPairOwner;
 pub use self::sign_in::key_setup::{KeySetup, set_up_key};

@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 from pathlib import Path
+from urllib.parse import quote
 
 from scene import ADMIN, NODES, assert_equal, files, main, new_user, run, write
 
@@ -358,6 +359,29 @@ def relatives(program):
     living_relatives(Desktop("one", program, new_user(), NODES[0]), None)
 
 
+def closed_conflict(program):
+    """A file that was moved into a denied folder has its conflicted copy there too."""
+    user, denied = new_user(), new_user()
+    desktop, top = Desktop("one", program, user, NODES[0]), f"common-files/{user.login}"
+    user.put(f"{top}/pay.txt", b"first")
+    desktop.sync()
+    user.send("MKCOL", f"/dav/{top}/closed")
+    folder = user.stat(f"{top}/closed")["Uuid"]
+    denial = {"RoleID": denied.id, "NodeID": folder, "Action": {"Name": "deny", "Value": "1"}}
+    ADMIN.call("PUT", "/a/acl", denial)
+    user.send("MOVE", f"/dav/{top}/pay.txt", Destination=f"/dav/{top}/closed/pay.txt")
+    desktop.sync()
+    user.put(f"{top}/closed/pay.txt", b"by a colleague")
+    desktop.write(f"{top}/closed/pay.txt", b"on the desktop")
+    desktop.keeps(b"by a colleague", b"on the desktop")
+    [copy] = [path for path in desktop.files() if "conflicted copy" in path]
+    assert user.send("GET", f"/dav/{quote(copy)}") == b"on the desktop"
+    other = Desktop("two", program, denied, NODES[0])
+    other.sync()
+    assert (other.folder / top).is_dir()
+    assert_equal(files(other.folder / top), {})
+
+
 def removed_workspaces(program):
     """Deleting or dragging the local folder of a workspace or cell leaves its files in place."""
     for name, drags in itertools.product(["common-files", "cell"], [False, True]):
@@ -421,4 +445,6 @@ def across_upgrade(program, folder, stage):
 
 
 if __name__ == "__main__":
-    main(converge, unsent_work, relatives, removed_workspaces, idle, across_upgrade)
+    main(
+        converge, unsent_work, relatives, closed_conflict, removed_workspaces, idle, across_upgrade
+    )

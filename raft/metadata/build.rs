@@ -42,6 +42,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .message_attribute(".skep.meta.v1.Credential", "#[derive(PartialOrd, Ord)]")
         .boxed(".skep.meta.v1.ByIdRecord.handed_to")
         .boxed(".skep.meta.v1.ClusterRecord.backup")
+        .boxed(".skep.meta.v1.ClusterRecord.copy_closing")
         .boxed(".skep.meta.v1.ContentAnswer.verdict")
         .boxed(".skep.meta.v1.ContentRecord.verdict")
         .boxed(".skep.meta.v1.Entry.expiry")

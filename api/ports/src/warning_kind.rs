@@ -230,6 +230,15 @@ kinds! {
     WorkspacesOverlap workspaces_overlap(outer, inner) Remark "the workspace {outer} shows all \
         files of the workspace {inner}: anyone with access to {outer} can open them";
     OverlapsOmitted overlaps_omitted(count) Remark "{count} more workspaces overlap with others";
+    RuleOnFile rule_on_file(path, datasource) Remark "a rule closes the file {path} in the \
+        datasource {datasource}, but not the copies that programs write beside it: close a new \
+        folder in the same way, and move the file into it";
+    CopiesLeftOpen copies_left_open(path, datasource) Fault "the upgrade could not close every \
+        copy beside the restricted file {path} in the datasource {datasource}: close a new folder \
+        in the same way, and move the file and its copies into it";
+    FileRulesOmitted file_rules_omitted(count) Remark "rules close {count} more single files";
+    FileRulesUnexamined file_rules_unexamined(count) Remark
+        "only the first {count} restricted items were searched for rules on single files";
     PublicBucketClosed public_bucket_closed(name) Fault "the public bucket {name} refuses all \
         visitors, because the author of its policy has no access or may not share: set the policy \
         again, or delete it";

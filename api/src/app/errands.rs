@@ -1,5 +1,6 @@
 //! Background work that uses a user's rights without a request from that user: mailing inbox
-//! notices, archiving the audit log, and synchronizing connectors.
+//! notices, archiving the audit log, and synchronizing connectors. It also closes the copies that
+//! earlier releases left beside restricted files.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::features::WithConnectors;
 use super::{App, Caller};
 use crate::auth::authenticator::SignedIn;
+use crate::service::access::file_rules::old_copies;
 use crate::service::activity::digest;
 use crate::service::audit::archive;
 use crate::service::jobs::worker::cluster_context;
@@ -38,7 +40,10 @@ impl App {
                 Box::pin(self.repeat(WorkerName::AuditArchive, interval, || self.archive_audit()));
             let people =
                 Box::pin(self.repeat(WorkerName::Connectors, interval, || self.sync_connectors()));
+            let copies =
+                Box::pin(self.repeat(WorkerName::Shares, interval, || self.close_old_copies()));
             tokio::join!(
+                stop.run_until_cancelled(copies),
                 stop.run_until_cancelled(mails),
                 stop.run_until_cancelled(people),
                 stop.run_until_cancelled(days)
@@ -64,6 +69,16 @@ impl App {
     pub async fn archive_audit(&self) -> Result<(), Failure> {
         let worker = self.service().metadata().worker(WorkerName::AuditArchive);
         while archive::write_next_day(self, &worker).await? {}
+        Ok(())
+    }
+
+    /// Closes the copies beside restricted files, if that is due after an upgrade and this node
+    /// leads the system group.
+    ///
+    /// # Errors
+    /// A group is unavailable. The next call continues the work.
+    pub async fn close_old_copies(&self) -> Result<(), Failure> {
+        while Box::pin(old_copies::advance(self.service())).await? {}
         Ok(())
     }
 

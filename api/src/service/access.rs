@@ -13,9 +13,11 @@ pub(crate) mod acl;
 pub(crate) mod acl_rows;
 pub(crate) mod closed_names;
 pub(crate) mod explanation;
+pub(crate) mod file_rules;
 mod grant_edit;
 pub(crate) mod holders;
 mod open_alone;
+mod policy_row;
 pub(crate) mod security;
 
 impl Service {

@@ -16,9 +16,11 @@ mod canary;
 mod copied_notes;
 mod duties;
 mod explanations;
+mod file_rules;
 mod future_stamps;
 mod mounts;
 mod moves;
+mod old_copies;
 pub(crate) mod past;
 mod policy_rows;
 mod revocation;
@@ -128,9 +130,11 @@ impl Office {
     }
 }
 
+/// Builds a row that is taken on a file too, like those that earlier releases have stored.
 pub(crate) fn acl_row(role: &str, action: &str, workspace: &str, node: &str) -> Value {
     let action = json!({"Name": action, "Value": "1"});
-    json!({"RoleID": role, "Action": action, "WorkspaceID": workspace, "NodeID": node})
+    json!({"RoleID": role, "Action": action, "WorkspaceID": workspace, "NodeID": node,
+        "EvenOnFile": true})
 }
 
 /// Builds a request. `extra` is the target of a COPY or MOVE, or else the body.

@@ -106,7 +106,8 @@ impl Office {
 
     async fn deny(&self, who: &Person, path: &str) {
         let action = json!({"Name": "deny", "Value": "1"});
-        let row = json!({"RoleID": who.id, "NodeID": self.uuid(path).await, "Action": action});
+        let row = json!({"RoleID": who.id, "NodeID": self.uuid(path).await, "Action": action,
+            "EvenOnFile": true});
         self.administer("PUT", "/a/acl", row).await;
     }
 

@@ -77,7 +77,7 @@ async fn etags_change_with_the_rights_of_the_caller_only() {
         let before = etags().await;
         let row = json!({
             "RoleID": denied.id, "Action": {"Name": "deny", "Value": "1"},
-            "WorkspaceID": COMMON, "NodeID": file["Node"]["Uuid"],
+            "WorkspaceID": COMMON, "NodeID": file["Node"]["Uuid"], "EvenOnFile": true,
         });
         node.call_as(&admin, "PUT", "/a/acl", row).await;
         let after = etags().await;

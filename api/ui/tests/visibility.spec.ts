@@ -76,8 +76,12 @@ test('a rule stays until its grant has lost it in one step @long', async ({ page
     Label: Slug,
     RootNodes,
   })) as { UUID: string };
-  const Action = { Name: 'policy', Value: Uuid };
-  await admin.call('PUT', '/a/acl', { RoleID: ben.uuid, WorkspaceID: UUID, Action });
+  const Actions = [
+    { Name: 'read', Value: '1' },
+    { Name: 'write', Value: '1' },
+    { Name: 'policy', Value: Uuid },
+  ];
+  await admin.call('PUT', '/a/acl', { RoleID: ben.uuid, WorkspaceID: UUID, Actions });
   await signIn(page, admin, '/admin/policies');
   await chooseAction(page, Uuid, 'Delete rule');
   const dialog = page.getByRole('dialog');

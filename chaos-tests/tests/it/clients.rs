@@ -57,6 +57,15 @@ async fn a_desktop_keeps_unsent_work_in_a_folder_and_its_heir() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_denied_folder_closes_a_conflicted_copy() {
+    if is_short_run("clients::a_denied_folder_closes_a_conflicted_copy") {
+        return;
+    }
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    scenario(&cluster, "desktops.py closed_conflict nextcloudcmd", "command -v nextcloudcmd").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_mirror_desktop_or_failed_upload_removes_shared_files() {
     if is_short_run("clients::no_mirror_desktop_or_failed_upload_removes_shared_files") {
         return;

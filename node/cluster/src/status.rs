@@ -95,6 +95,9 @@ pub struct StatusSource {
     /// Examines the buckets within a time. Only the API knows their rules.
     pub bucket_findings:
         for<'a> fn(&'a Metadata, &'a SystemView, Duration) -> BoxFuture<'a, BucketFindings>,
+    /// Lists the rules on single files within a time.
+    pub file_rule_warnings:
+        for<'a> fn(&'a Metadata, &'a SystemView, Duration) -> BoxFuture<'a, Vec<Warning>>,
 }
 
 /// The counters of a datasource's group.
@@ -166,16 +169,17 @@ impl StatusSource {
         let is_mapped = system.index().is_ok_and(|index| index <= self.maps.current().index)
             || self.maps.refresh(&self.metadata).is_ok();
         let map = self.maps.current();
-        let (replicas, counted, quotas, reports, overlaps, buckets, current_system) = tokio::join!(
+        let (replicas, counted, quotas, reports, overlaps, buckets, files, latest) = tokio::join!(
             self.replicas(&map),
             self.counted(&map),
             self.quotas(&system),
             self.node_reports(&map),
             overlaps::warnings(&self.metadata, &system),
             (self.bucket_findings)(&self.metadata, &system, RESPONSE_TIMEOUT),
+            (self.file_rule_warnings)(&self.metadata, &system, RESPONSE_TIMEOUT),
             self.metadata.system(Instant::now() + RESPONSE_TIMEOUT)
         );
-        let is_fresh = current_system.as_ref().is_ok_and(|it| has_same_parts(it, &system));
+        let is_fresh = latest.as_ref().is_ok_and(|it| has_same_parts(it, &system));
         let current = voters::current_replicas(&system.groups().unwrap_or_default(), &replicas);
         let mut status =
             self.local_status(&map, &system, &replicas, &current).unwrap_or_else(|error| {
@@ -184,7 +188,7 @@ impl StatusSource {
             });
         quotas.add_to(&mut status);
         buckets.add_to(&mut status);
-        status.warnings.extend(overlaps);
+        status.warnings.extend(overlaps.into_iter().chain(files));
         warn_about_replicas(&mut status, &replicas);
         let mut silent_chunks = 0;
         for (id, datasource) in &map.datasources {

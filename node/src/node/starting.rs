@@ -6,8 +6,8 @@ use std::sync::Arc;
 use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::limits::ERRAND_INTERVAL;
 use skep_api::server::ServerOptions;
-use skep_api::service::bucket_findings;
 use skep_api::service::jobs::worker::Worker;
+use skep_api::service::{bucket_findings, file_rule_warnings};
 use skep_chunks::clock::{ClusterClock, System};
 use skep_cluster::admin_wire::admin_server::AdminServer;
 use skep_cluster::certificate::{CertificateRenewal, copy_authority};
@@ -248,6 +248,9 @@ impl StartingNode {
             deleted: Default::default(),
             is_encrypted: disks.key.is_some(),
             bucket_findings: |metadata, view, wait| Box::pin(bucket_findings(metadata, view, wait)),
+            file_rule_warnings: |metadata, view, wait| {
+                Box::pin(file_rule_warnings(metadata, view, wait))
+            },
             node: base.identity.node,
             boot: base.identity.boot,
             cluster: base.identity.cluster,

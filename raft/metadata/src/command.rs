@@ -29,7 +29,8 @@ pub use machines::operator::{devices_after, dry_run};
 pub(crate) use past::carried_origin::origin_of;
 
 use self::access::{
-    follow_move, grant, link, lost_rights, policy_group, rights_revision, share, workspace,
+    copy_closing, follow_move, grant, link, lost_rights, policy_group, rights_revision, share,
+    workspace,
 };
 use self::accounts::{
     desktop, hand_over, membership, organisation, role, sign_in, token, user, user_group,
@@ -239,6 +240,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::PutSharingRules(command) => share::put_rules(transaction, command),
         What::Part(command) => part::apply(transaction, command),
         What::RaiseLevel(command) => level::check_raise(transaction, command),
+        What::AdvanceCopyClosing(progress) => copy_closing::advance(transaction, progress),
         What::PutScanner(settings) => verdict::put_scanner(transaction, settings),
         What::ScanAgain(_) => verdict::scan_again(transaction),
         What::RecheckBlocked(_) => verdict::recheck_blocked(transaction),

@@ -30,8 +30,8 @@ pub(crate) struct AclMessage {
     /// The right, denial or setting.
     #[serde(rename = "Action")]
     action: AclActionMessage,
-    /// Only when adding, instead of `Action`: `read`, `write` and `policy`, which are set in this
-    /// order and in one step. If they give a right and name no policy, the entry loses its policy.
+    /// Only when adding, instead of `Action`: `read`, `write` and `policy`, which are set in one
+    /// step. If they give a right and name no policy, the entry loses its policy.
     #[serde(rename = "Actions", skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     actions: Vec<AclActionMessage>,
@@ -44,6 +44,11 @@ pub(crate) struct AclMessage {
     /// The id of an entry, or `DATASOURCE:name`. A new row without one applies at all roots.
     #[serde(rename = "NodeID")]
     node: String,
+    /// Only when adding: takes a row that withholds reading from a single file, although the copies
+    /// that programs write beside that file stay open.
+    #[serde(rename = "EvenOnFile", skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    even_on_file: bool,
 }
 
 /// A right, a denial or a setting.
@@ -186,7 +191,7 @@ pub(crate) async fn put_acl(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
     let sent: AclMessage = request.exact_json()?;
-    let together = bounded("Actions", Some(sent.actions))?;
+    let together = bounded("Actions", Some(sent.actions.clone()))?;
     let together = together.iter().map(action_of).collect::<Result<Vec<_>, _>>()?;
     let is_of_grant =
         |it: &(AclAction, String)| !matches!(it.0, AclAction::Deny | AclAction::Quota);
@@ -200,7 +205,8 @@ pub(crate) async fn put_acl(request: RestRequest) -> RestResult {
     let workspace = ids("WorkspaceID", given(&sent.workspace))?.pop_first();
     let role =
         ids("RoleID", given(&sent.role))?.pop_first().ok_or_else(|| bad("RoleID: name a role"))?;
-    let new = NewAclRow { role, workspace, node: sent.node, action, value, together };
+    let AclMessage { node, even_on_file, .. } = sent;
+    let new = NewAclRow { role, workspace, node, action, value, together, even_on_file };
     let row = caller.service().put_acl(proof, caller.view(), new, caller.context()).await?;
     Ok(answer(AclMessage::of(&row)))
 }
@@ -229,7 +235,8 @@ fn action_of(sent: &AclActionMessage) -> Result<(AclAction, String), Failure> {
 pub(crate) async fn delete_acl(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
-    let sent: AclMessage = request.exact_json()?;
+    // `EvenOnFile` selects no row, so by itself it must not pass as a filter.
+    let sent = AclMessage { even_on_file: false, ..request.exact_json()? };
     if sent == AclMessage::default() {
         return Err(bad("name at least one of ID, Action, RoleID, WorkspaceID and NodeID").into());
     }
@@ -274,6 +281,7 @@ impl AclMessage {
             role,
             workspace,
             node: row.node.clone(),
+            even_on_file: false,
         }
     }
 }

@@ -25,6 +25,7 @@ use crate::auth::duties::oversee;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number, seconds};
 use crate::rest::messages::DoneResponse;
+use crate::service::access::file_rules;
 use crate::service::access::security::dry_run::JudgedLines;
 use crate::service::audit::export::uuid_text;
 use crate::service::audit::syntax;
@@ -50,6 +51,11 @@ pub(crate) struct PolicyGroupMessage {
     revision: String,
     /// True if deleting the group restores its default rules.
     is_default: bool,
+    /// Only when storing: takes a new rule that withholds reading from a single file, although the
+    /// copies that programs write beside that file stay open.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    even_on_file: bool,
 }
 
 /// A rule. Its lists hold literal text, with regular expressions between `<` and `>`.
@@ -158,10 +164,14 @@ pub(crate) async fn put_policy_group(request: RestRequest) -> RestResult {
         let repeated = context.repeatable.as_ref().map(|request| request.new_id(caller.user()));
         sent.uuid = repeated.unwrap_or_else(|| RecordId(service.draw_id())).to_string();
     }
+    let even_on_file = sent.even_on_file;
     let group = sent.into_record(caller.view())?;
     super::references::check_new(caller.view(), &group)?;
     super::in_use::check(caller.view(), &group)?;
     check_new_folders(&caller, &group).await?;
+    if !even_on_file {
+        file_rules::check_policy(&caller, &group).await?;
+    }
     let stored =
         service.put_policy_group(caller.administer()?, group, &context.continued()).await?;
     Ok(answer(PolicyGroupMessage::of(caller.view(), stored)?))
@@ -270,6 +280,7 @@ impl PolicyGroupMessage {
             owner_uuid: uuid_text(&group.owner),
             last_updated: seconds(group.changed_at),
             revision: group.changed_at.to_string(),
+            even_on_file: false,
         })
     }
 }

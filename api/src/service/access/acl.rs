@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_metadata::state::rights::{DENIALS, ROOT_GROUP, bits};
+use skep_metadata::state::rights::{DENIALS, ROOT_GROUP, Target, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     GrantId, GrantRecord, PutGrants, WorkspaceRecord, WorkspaceScope, identity_command,
@@ -15,10 +15,11 @@ use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::acl_rows::{AclAction, AclFilter, AclNode, AclRow, AclRows, DATASOURCE_ROOT};
 use super::grant_edit::GrantEdit;
-use super::open_alone;
+use super::{file_rules, open_alone, policy_row};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::limits;
 use crate::request::context::RequestContext;
+use crate::service::files::tree::is_folder;
 use crate::service::lookup::datasource_named;
 use crate::service::people::identity::record_id;
 use crate::service::workspaces::WorkspaceChange;
@@ -35,6 +36,17 @@ pub(crate) struct NewAclRow {
     pub(crate) value: String,
     /// If there are any, these actions are set in one step, and `action` is the last of them.
     pub(crate) together: Vec<(AclAction, String)>,
+    /// Takes a row that withholds reading from a single file.
+    pub(crate) even_on_file: bool,
+}
+
+/// The entry that a row names.
+#[derive(Default)]
+pub(super) struct NamedEntry {
+    pub(super) node: AclNode,
+    /// The ids from the top to the entry itself. Empty if the row names its workspace.
+    chain: Vec<EntryId>,
+    pub(super) is_file: bool,
 }
 
 impl NewAclRow {
@@ -95,7 +107,8 @@ impl Service {
         context: &RequestContext,
     ) -> Result<AclRow, Failure> {
         let workspace = new.workspace.map(|id| admin_workspace(view, id)).transpose()?;
-        let (node, is_all_roots) = self.acl_node(view, workspace.as_ref(), &new, context).await?;
+        let (named, is_all_roots) = self.acl_node(view, workspace.as_ref(), &new, context).await?;
+        let NamedEntry { node, chain, is_file } = named;
         let row = AclRow {
             role: Some(new.role),
             workspace: new.workspace.filter(|_| new.action != AclAction::Deny).unwrap_or(DENIALS),
@@ -119,15 +132,21 @@ impl Service {
                 workspace: id_bytes(row.workspace.0),
                 ..GrantRecord::default()
             };
-            let grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
+            let was = view.grant(new.role, row.workspace)?.unwrap_or(empty);
             let workspace = view.workspace(row.workspace)?.unwrap_or_default();
-            let edit = GrantEdit { grant, roots: &workspace.roots };
-            let default = workspace.default_permission();
+            let edit = GrantEdit { grant: was.clone(), roots: &workspace.roots };
+            let mut inherited = None;
+            if row.action == AclAction::Policy {
+                inherited = policy_row::inherited_rights(view, &workspace, &was, &row, &chain)?;
+            }
             let grant = if new.together.is_empty() {
-                edit.add(&row, default)?
+                edit.add(&row, inherited)?
             } else {
-                edit.set(&row, &new.together, default)?
+                edit.set(&row, &new.together, inherited)?
             };
+            if let Some(file) = chain.last().filter(|_| is_file && !new.even_on_file) {
+                file_rules::check_grant(&was, &grant, *file)?;
+            }
             Ok((vec![grant], 1))
         };
         self.change_grants(&proof, plan, context).await?;
@@ -152,8 +171,8 @@ impl Service {
             let (rows, mut changed, mut count) = (AclRows::new(view)?, Vec::new(), 0);
             for (id, workspace) in editable_workspaces(view)? {
                 for grant in view.grants_on(id)? {
-                    let mut found = rows.of_grant(&workspace, &grant);
-                    found.retain(&matches);
+                    let of_grant = rows.of_grant(&workspace, &grant);
+                    let found = policy_row::deleted_rows(of_grant, &matches)?;
                     let edit = GrantEdit { grant, roots: &workspace.roots };
                     count += found.len();
                     changed.extend((!found.is_empty()).then(|| edit.remove(&found)));
@@ -209,51 +228,62 @@ impl Service {
         workspace: Option<&WorkspaceRecord>,
         new: &NewAclRow,
         context: &RequestContext,
-    ) -> Result<(AclNode, bool), Failure> {
+    ) -> Result<(NamedEntry, bool), Failure> {
         let is_denial = new.action == AclAction::Deny;
         if workspace.is_none() && !is_denial {
             return Err(bad("WorkspaceID: rights are always granted through a workspace"));
         }
         // A denial belongs to an entry, so it would not cover roots that are added later.
         if is_denial && new.node.is_empty() {
-            return Err(bad("NodeID: name the file or folder to deny; to shut a role out of a \
-                            whole workspace, set its `read` and `write` to 0"));
+            return Err(bad("NodeID: name the folder to deny; to shut a role out of a whole \
+                            workspace, set its `read` and `write` to 0"));
         }
         let roots = workspace.map_or(&[][..], |workspace| &workspace.roots);
         if new.names_workspace() {
             let root = roots.first().filter(|_| !is_denial || roots.len() == 1);
-            let root = root.ok_or_else(|| bad("NodeID: name the file or folder to deny"))?;
-            return Ok(((root.datasource, root.entry.clone()), true));
+            let root = root.ok_or_else(|| bad("NodeID: name the folder to deny"))?;
+            let node = (root.datasource, root.entry.clone());
+            return Ok((NamedEntry { node, ..NamedEntry::default() }, true));
         }
-        let (datasource, entry, above) = self.locate_anywhere(view, &new.node, context).await?;
+        let named = self.locate_anywhere(view, &new.node, context).await?;
+        let datasource = named.node.0;
         let nearby = [datasource, view.whole_of(DatasourceId(datasource))?.0];
         let is_root = |entry: &EntryId| {
             roots
                 .iter()
                 .any(|root| nearby.contains(&root.datasource) && root.entry == entry.0.as_slice())
         };
-        if !is_denial && !is_root(&entry) && !above.iter().any(is_root) {
+        if !is_denial && !named.chain.iter().any(is_root) {
             return Err(bad("NodeID: this entry is not in the workspace"));
         }
-        Ok(((datasource, id_bytes(entry.0)), roots.len() == 1 && is_root(&entry)))
+        let is_all_roots = roots.len() == 1 && named.chain.last().is_some_and(is_root);
+        Ok((named, is_all_roots))
     }
 
-    /// Returns the datasource, the id and the ancestors of the entry that a client names.
+    /// Finds the entry that a client names.
     pub(super) async fn locate_anywhere(
         &self,
         view: &SystemView,
         node: &str,
         context: &RequestContext,
-    ) -> Result<(u64, EntryId, Vec<EntryId>), Failure> {
+    ) -> Result<NamedEntry, Failure> {
         if let Some(name) = node.strip_prefix(DATASOURCE_ROOT) {
-            return Ok((datasource_named(view, name)?.id, EntryId::ROOT, Vec::new()));
+            let node = (datasource_named(view, name)?.id, id_bytes(EntryId::ROOT.0));
+            return Ok(NamedEntry { node, chain: vec![EntryId::ROOT], is_file: false });
         }
         let entry = node.parse().ok().filter(|entry| *entry != EntryId::ROOT);
         let entry = entry.ok_or_else(|| bad("NodeID: expected a UUID or DATASOURCE:name"))?;
         let mut failure = Failure::not_found(node);
         for datasource in view.serving_datasources()? {
-            match self.locate(DatasourceId(datasource.id), entry, &context.continued()).await {
-                Ok(Some((_, above))) => return Ok((datasource.id, entry, above)),
+            let datasource = DatasourceId(datasource.id);
+            match self.located(datasource, entry, &context.continued()).await {
+                Ok(Some(found)) => {
+                    return Ok(NamedEntry {
+                        node: (datasource.0, id_bytes(entry.0)),
+                        chain: Target::of(datasource, &found)?.chain,
+                        is_file: found.entry.is_some_and(|entry| !is_folder(&entry)),
+                    });
+                }
                 Ok(None) => {}
                 Err(unavailable) => failure = unavailable,
             }

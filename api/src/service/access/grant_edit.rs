@@ -1,12 +1,11 @@
 //! Applies the rows of access control lists to a grant. No I/O.
 //!
 //! Invariants: a row that names an entry changes the rights at no root beside it, present or
-//! future. A right that is withheld in the whole workspace is left in none of the grant's rows.
+//! future. A right that is withheld in the whole workspace is left in none of the grant's rows. A
+//! policy row gives no right.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
 
-use skep_metadata::state::people::ROOT_GROUP;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{
     EntryRights, GrantRecord, Permission, RootRule, WorkspaceRoot,
@@ -24,14 +23,16 @@ pub(super) struct GrantEdit<'a> {
 }
 
 impl GrantEdit<'_> {
-    /// Returns the grant with one more row. `default` is the workspace's permission for everybody.
-    pub(super) fn add(mut self, row: &AclRow, default: Permission) -> Result<GrantRecord, Failure> {
+    /// Returns the grant with one more row. A policy row limits the `inherited` rights if the grant
+    /// has no rule at its entry.
+    pub(super) fn add(
+        mut self,
+        row: &AclRow,
+        inherited: Option<u32>,
+    ) -> Result<GrantRecord, Failure> {
         self.check_single_policy(row)?;
         if row.action == AclAction::Policy {
-            self.grant.policy_group.clone_from(&row.value);
-        }
-        if row.action == AclAction::Policy && row.role == Some(ROOT_GROUP) {
-            self.keep_rights(row, bits::of_permission(default))?;
+            self.limit(row, inherited)?;
         } else {
             self.change(row, |rights| Some(added(row, rights)));
         }
@@ -56,7 +57,7 @@ impl GrantEdit<'_> {
         mut self,
         place: &AclRow,
         actions: &[(AclAction, String)],
-        default: Permission,
+        inherited: Option<u32>,
     ) -> Result<GrantRecord, Failure> {
         if actions.iter().all(|(action, _)| *action != AclAction::Policy)
             && actions.iter().any(|(_, value)| value == "1")
@@ -65,9 +66,11 @@ impl GrantEdit<'_> {
             self.check_single_policy(&none)?;
             self.grant.policy_group.clear();
         }
-        for (action, value) in actions {
-            let row = AclRow { action: *action, value: value.clone(), ..place.clone() };
-            self.grant = self.clone().add(&row, default)?;
+        let mut ordered = actions.to_vec();
+        ordered.sort_by_key(|(action, _)| *action == AclAction::Policy);
+        for (action, value) in ordered {
+            let row = AclRow { action, value, ..place.clone() };
+            self.grant = self.clone().add(&row, inherited)?;
         }
         Ok(self.grant)
     }
@@ -92,10 +95,12 @@ impl GrantEdit<'_> {
     /// has only one policy group.
     fn check_single_policy(&self, row: &AclRow) -> Result<(), Failure> {
         let group = &self.grant.policy_group;
+        let rights =
+            [AclAction::Read, AclAction::Write].map(|action| AclRow { action, ..row.clone() });
         if row.action != AclAction::Policy
             || group.is_empty()
             || *group == row.value
-            || bits::anywhere(&self.clone().remove(std::slice::from_ref(row))) == 0
+            || bits::anywhere(&self.clone().remove(&rights)) == 0
         {
             return Ok(());
         }
@@ -106,28 +111,20 @@ impl GrantEdit<'_> {
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    /// Puts a policy on the rights that everybody has at a row's entry, and gives no further ones.
-    fn keep_rights(&mut self, row: &AclRow, default: u32) -> Result<(), Failure> {
-        let mut inherited = BTreeSet::from([default]);
-        if row.inner.is_some() {
-            // Any root, and any narrower row, may be the one above the entry.
-            let at_root = |root| bits::at_root(&self.grant, root).unwrap_or(default);
-            inherited = self.roots.iter().map(at_root).collect();
-            let most = inherited.last().copied().unwrap_or(0);
-            inherited.extend(self.grant.at.iter().map(|other| other.rights & most));
-        }
-        let certain = inherited.pop_first().filter(|it| *it != 0 && inherited.is_empty());
-        let has_rights = Cell::new(true);
+    /// Puts a policy on the rights that the role has at a row's entry, and gives no further ones.
+    fn limit(&mut self, row: &AclRow, inherited: Option<u32>) -> Result<(), Failure> {
+        let has_rights = Cell::new(false);
         self.change(row, |rights| {
-            has_rights.set(has_rights.get() && rights.or(certain).is_some());
-            rights.or(certain)
+            has_rights.set(has_rights.get() || rights.or(inherited).is_some());
+            rights.or(inherited)
         });
-        if has_rights.get() {
-            return Ok(());
+        if !has_rights.get() {
+            let why = "Action: a policy row only limits rights, and this role has no read or write \
+                       row here; send read, write and policy together as Actions";
+            return Err(Failure::new(ErrorCode::BadRequest, why));
         }
-        let why = "RoleID: a policy row could open this to everybody; give ROOT_GROUP its read or \
-                   write row here first, or restrict the item by a security policy";
-        Err(Failure::new(ErrorCode::BadRequest, why))
+        self.grant.policy_group.clone_from(&row.value);
+        Ok(())
     }
 
     /// Changes the rights that a row is about. `None` means that the grant has no rule there.
@@ -193,16 +190,10 @@ impl GrantEdit<'_> {
 }
 
 fn added(row: &AclRow, rights: Option<u32>) -> u32 {
-    match row.action {
-        AclAction::Policy => rights.unwrap_or(bits::ALL),
-        action if row.value == "0" => rights.unwrap_or(0) & !action.bits(),
-        action => rights.unwrap_or(0) | action.bits(),
-    }
+    let rights = rights.unwrap_or(0);
+    if row.value == "0" { rights & !row.action.bits() } else { rights | row.action.bits() }
 }
 
-/// Removing a policy row also removes the rights that it limited, which would otherwise become
-/// unconditional.
 fn removed(row: &AclRow, rights: Option<u32>) -> Option<u32> {
-    let gone = if row.action == AclAction::Policy { bits::ALL } else { row.action.bits() };
-    rights.map(|rights| rights & !gone).filter(|left| *left != 0)
+    rights.map(|rights| rights & !row.action.bits()).filter(|left| *left != 0)
 }

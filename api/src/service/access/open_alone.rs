@@ -21,6 +21,7 @@ use skep_ports::error_code::{ErrorCode, Failure};
 use super::acl::editable_workspaces;
 use super::acl_rows::{AclNode, AclRow, AclRows};
 use super::grant_edit::GrantEdit;
+use super::policy_row::deleted_rows;
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::request::context::RequestContext;
 use crate::service::files::tree::entry_id;
@@ -59,8 +60,8 @@ pub(super) async fn needed(
     let mut relatives = BTreeSet::new();
     for (id, workspace) in editable_workspaces(&view)? {
         for grant in view.grants_on(id)? {
-            let found = rows.of_grant(&workspace, &grant).into_iter().filter(matches);
-            relatives.extend(found.filter_map(|row| row.inner));
+            let found = deleted_rows(rows.of_grant(&workspace, &grant), matches)?;
+            relatives.extend(found.into_iter().filter_map(|row| row.inner));
         }
     }
     relatives.retain(|(_, entry)| *entry != named.0.as_slice());
@@ -73,8 +74,8 @@ pub(super) async fn needed(
         if can_separate
             && (found.is_some() || has_relative(service, datasource, named, context).await?)
         {
-            let (own, _, _) = service.locate_anywhere(&view, &named.to_string(), context).await?;
-            return Ok(Some(BoundEntry { datasource: DatasourceId(own), entry: named }));
+            let own = service.locate_anywhere(&view, &named.to_string(), context).await?;
+            return Ok(Some(BoundEntry { datasource: DatasourceId(own.node.0), entry: named }));
         }
         if let Some(found) = found {
             let why = format!(

@@ -67,21 +67,6 @@ async fn a_later_role_can_take_a_workspace_away() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deleting_a_policy_row_leaves_no_unlimited_rights() {
-    let office = Office::with(&[]).await;
-    let Office { node, admin, bob, .. } = &office;
-    let mut row = acl_row(&bob.id, "policy", COMMON, "");
-    row["Action"]["Value"] = json!("office-hours-access-acl-policy");
-    let search = json!({"Queries": [{"RoleIDs": [bob.id]}]});
-    node.call_as(admin, "PUT", "/a/acl", row.clone()).await;
-    let found = node.call_as(admin, "POST", "/a/acl", search.clone()).await;
-    assert_eq!(column(&found["ACLs"], "/Action/Name"), ["read", "write", "policy"]);
-    node.call_as(admin, "POST", "/a/acl/bulk/delete", row).await;
-    assert_eq!(node.call_as(admin, "POST", "/a/acl", search).await["Total"], 0);
-    office.node.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_rows_of_one_grant_are_all_kept() {
     let office = Office::with(&[]).await;
     let Office { bob, .. } = &office;
@@ -116,7 +101,9 @@ async fn bad_rows_are_refused_and_change_nothing() {
         let status = node.status_as(admin, "PUT", "/a/acl", row.clone()).await;
         assert!(matches!(status, 400 | 403 | 404), "{status}: {row}");
     }
-    assert_eq!(node.status_as(admin, "POST", "/a/acl/bulk/delete", json!({})).await, 400);
+    for no_filter in [json!({}), json!({"EvenOnFile": true})] {
+        assert_eq!(node.status_as(admin, "POST", "/a/acl/bulk/delete", no_filter).await, 400);
+    }
     assert_eq!(node.call_as(admin, "POST", "/a/acl", json!({})).await, before);
     office.node.stop().await;
 }

@@ -3,9 +3,19 @@
 use serde_json::{Value, json};
 
 use super::{COMMON, Office, acl_row, now};
+use crate::people_fixtures::column;
+
+/// Like [`lone_row`], together with the rights to read and write.
+async fn only_ana(office: &Office, group: &str, role: &str, path: &str) -> Value {
+    let mut row = lone_row(office, group, role, path).await;
+    let policy = row.as_object_mut().and_then(|fields| fields.remove("Action"));
+    let right = |name: &str| json!({"Name": name, "Value": "1"});
+    row["Actions"] = json!([right("read"), right("write"), policy]);
+    row
+}
 
 /// Stores a policy group that allows only Ana, and returns a row that names it.
-async fn only_ana(office: &Office, group: &str, role: &str, path: &str) -> Value {
+async fn lone_row(office: &Office, group: &str, role: &str, path: &str) -> Value {
     let rule = json!({
         "effect": "allow",
         "subjects": ["user:ana"],
@@ -43,7 +53,7 @@ async fn a_policy_row_of_the_root_group_limits_an_external_user() {
     let Office { node, admin, ana, .. } = &office;
     let guest = node.external(ana, "guest").await;
     node.call_as(admin, "PUT", "/a/acl", acl_row(&guest.id, "read", COMMON, "")).await;
-    let row = only_ana(&office, "ana", "ROOT_GROUP", "common-files/hr").await;
+    let row = lone_row(&office, "ana", "ROOT_GROUP", "common-files/hr").await;
     node.call_as(admin, "PUT", "/a/acl", row).await;
     office.expect(&guest, "GET common-files/b.txt 200\nGET common-files/hr/a.txt 404").await;
     office.node.stop().await;
@@ -53,7 +63,7 @@ async fn a_policy_row_of_the_root_group_limits_an_external_user() {
 async fn a_policy_row_of_the_root_group_gives_no_right() {
     let office = Office::with(&["common-files/hr/a.txt"]).await;
     let Office { node, admin, ana, .. } = &office;
-    let inner = only_ana(&office, "ana", "ROOT_GROUP", "common-files/hr").await;
+    let inner = lone_row(&office, "ana", "ROOT_GROUP", "common-files/hr").await;
     let mut whole = inner.clone();
     whole["NodeID"] = json!("");
     for (default, status) in [("", 400), ("r", 200)] {
@@ -85,7 +95,7 @@ async fn a_cell_ends_if_the_heir_is_free_of_the_policy_of_its_owner() {
     let office = Office::with(&["common-files/hr/a.txt"]).await;
     let Office { node, admin, bob, .. } = &office;
     let (cell, heir) = (office.share(&["common-files/hr"], "r").await, node.person("eva").await);
-    let row = only_ana(&office, "ana", "ROOT_GROUP", "common-files/hr").await;
+    let row = lone_row(&office, "ana", "ROOT_GROUP", "common-files/hr").await;
     for action in ["read", "write"] {
         office.set(&heir.id, action, "common-files/hr").await;
     }
@@ -186,5 +196,81 @@ async fn rights_and_policy_are_set_in_one_step_or_not_at_all() {
     office.expect(bob, "GET common-files/a 200\nPUT common-files/a/new.txt new 403").await;
     assert_eq!(set("common-files/a", Some("one")).await, 200);
     office.expect(bob, "GET common-files/a 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lone_policy_row_gives_an_outsider_nothing_and_lets_no_reader_write() {
+    let office = Office::with(&["common-files/hr/a.txt"]).await;
+    let Office { node, admin, ana, .. } = &office;
+    let inner = lone_row(&office, "ana", &ana.id, "common-files/hr").await;
+    let mut whole = inner.clone();
+    whole["NodeID"] = json!("");
+    for (default, read) in [("", 404), ("r", 200)] {
+        let settings = json!({"Attributes": json!({"DEFAULT_RIGHTS": default}).to_string()});
+        node.call_as(admin, "PUT", "/a/workspace/common-files", settings).await;
+        for row in [&inner, &whole] {
+            let refused = node.rest(&admin.token, "PUT", "/a/acl", row).await;
+            assert_eq!(refused.status, 400, "{row}");
+            assert!(refused.text().contains("together as Actions"), "{}", refused.text());
+        }
+        office.expect(ana, &format!("GET common-files/hr/a.txt {read}")).await;
+    }
+    let mut listed = whole.clone();
+    let policy = listed.as_object_mut().and_then(|fields| fields.remove("Action"));
+    listed["Actions"] = json!([policy]);
+    assert_eq!(node.status_as(admin, "PUT", "/a/acl", listed.clone()).await, 400);
+    listed["Actions"] = json!([policy, {"Name": "read", "Value": "1"}]);
+    for row in [listed, whole, inner] {
+        node.call_as(admin, "PUT", "/a/acl", row).await;
+        office.expect(ana, "GET common-files/hr/a.txt 200\nPUT common-files/hr/b.txt b 403").await;
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lone_policy_row_limits_the_rights_that_its_role_has() {
+    let office = Office::with(&["common-files/hr/a.txt", "common-files/b.txt"]).await;
+    let Office { node, admin, bob, .. } = &office;
+    office.set(&bob.id, "read", "common-files/hr").await;
+    let row = lone_row(&office, "ana", &bob.id, "common-files/hr").await;
+    node.call_as(admin, "PUT", "/a/acl", row).await;
+    office.expect(bob, "GET common-files/hr/a.txt 404\nGET common-files/b.txt 200").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lone_policy_row_overrides_no_narrower_rule_of_another_role() {
+    let office = Office::with(&["common-files/hr/in/a.txt"]).await;
+    let Office { node, admin, ana, .. } = &office;
+    office.set(&ana.id, "read", "common-files/hr").await;
+    let row = lone_row(&office, "ana", "ROOT_GROUP", "common-files/hr/in").await;
+    assert_eq!(node.status_as(admin, "PUT", "/a/acl", row).await, 400);
+    office.expect(ana, "PUT common-files/hr/in/b.txt b 403").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_policy_row_is_deleted_only_together_with_its_rights() {
+    let office = Office::with(&["common-files/hr/a.txt"]).await;
+    let Office { node, admin, ana, .. } = &office;
+    let mut row = lone_row(&office, "ana", &ana.id, "common-files/hr").await;
+    let search = json!({"Queries": [{"RoleIDs": [ana.id]}]});
+    for place in [office.id("common-files/hr").await, String::new()] {
+        row["NodeID"] = json!(place);
+        node.call_as(admin, "PUT", "/a/acl", acl_row(&ana.id, "read", COMMON, &place)).await;
+        node.call_as(admin, "PUT", "/a/acl", row.clone()).await;
+        let found = node.call_as(admin, "POST", "/a/acl", search.clone()).await;
+        assert_eq!(column(&found["ACLs"], "/Action/Name"), ["read", "policy"]);
+        let by_id = json!({"ID": found["ACLs"][1]["ID"]});
+        for lone in [row.clone(), by_id, json!({"Action": {"Name": "policy"}})] {
+            let refused = node.rest(&admin.token, "POST", "/a/acl/bulk/delete", &lone).await;
+            assert_eq!(refused.status, 400, "{lone}");
+        }
+        office.expect(ana, "GET common-files/hr/a.txt 200\nPUT common-files/hr/b.txt b 403").await;
+        let both = json!({"RoleID": ana.id, "NodeID": place});
+        assert_eq!(node.call_as(admin, "POST", "/a/acl/bulk/delete", both).await["NumRows"], "2");
+        assert_eq!(node.call_as(admin, "POST", "/a/acl", search.clone()).await["Total"], 0);
+    }
     office.node.stop().await;
 }

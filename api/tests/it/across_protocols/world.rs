@@ -206,7 +206,8 @@ impl World {
     }
 
     pub(super) async fn deny(&self, role: &str, uuid: &str) {
-        let row = json!({"RoleID": role, "NodeID": uuid, "Action": {"Name": "deny", "Value": "1"}});
+        let row = json!({"RoleID": role, "NodeID": uuid, "Action": {"Name": "deny", "Value": "1"},
+            "EvenOnFile": true});
         self.administer("PUT", "/a/acl", row).await;
     }
 

@@ -51,7 +51,10 @@ async fn a_grant_whose_policy_allows_nothing_falls_back_neither_to_the_default_n
         "RoleID": office.bob.id,
         "WorkspaceID": "04040404-0404-0404-0404-040404040404",
         "NodeID": "04040404-0404-0404-0404-040404040404",
-        "Action": {"Name": "policy", "Value": "no-external-access-acl-policy"},
+        "Actions": [
+            {"Name": "read", "Value": "1"},
+            {"Name": "policy", "Value": "no-external-access-acl-policy"},
+        ],
     });
     let of_group = json!({
         "RoleID": "ROOT_GROUP",

@@ -28,11 +28,14 @@ async fn items_with_access_of_their_own_are_not_merged() {
             let row = json!({
                 "RoleID": office.bob.id, "WorkspaceID": "04040404-0404-0404-0404-040404040404",
                 "NodeID": office.uuid(name).await, "Action": {"Name": action, "Value": "1"},
+                "EvenOnFile": true,
             });
             office.call("PUT /a/acl", &row).await;
         }
         let ruled = format!("acl:{}", office.uuid("ruled").await);
-        office.store(&deny("user:bob", &ruled, "read", always())).await;
+        let mut ban = deny("user:bob", &ruled, "read", always());
+        ban["EvenOnFile"] = json!(true);
+        office.store(&ban).await;
         let secret = when("NodeMeta:usermeta-tags", "StringMatch", json!({"matches": "secret"}));
         let mut by_tag = deny("user:bob", "acl", "read", secret);
         by_tag["Uuid"] = json!("tags");

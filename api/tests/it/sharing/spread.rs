@@ -72,7 +72,8 @@ async fn a_closed_name_moves_with_its_home() {
     let cell = office.cell(&[(&bob.id, "r")]).await;
     let stat = node.call_as(ana, "GET", &format!("/a/tree/stat/{PLAN}"), Value::Null).await;
     let action = json!({"Name": "deny", "Value": "1"});
-    let row = json!({"RoleID": bob.id, "NodeID": stat["Node"]["Uuid"], "Action": action});
+    let row = json!({"RoleID": bob.id, "NodeID": stat["Node"]["Uuid"], "Action": action,
+        "EvenOnFile": true});
     office.administer("PUT", "/a/acl", row).await;
     assert_eq!(office.send(ana, "DELETE", &format!("/dav/{PLAN}")).await.status, 204);
     node.skip_seconds(3_700).await;

@@ -409,7 +409,8 @@ async fn unread_watches_and_mentions_are_mailed_once_as_far_as_they_are_visible(
         .await;
     let secret = node.stat(&admin.token, "common-files/a/secret").await["Uuid"].take();
     let action = json!({"Name": "deny", "Value": "1"});
-    let denial = json!({"RoleID": people[0].id, "NodeID": secret, "Action": action});
+    let denial = json!({"RoleID": people[0].id, "NodeID": secret, "Action": action,
+        "EvenOnFile": true});
     node.call_as(&admin, "PUT", "/a/acl", denial).await;
     let off = json!({"Attributes": {"skep:notice_mails": "off"}});
     node.call_as(&people[2], "PUT", "/a/user/quiet", off).await;

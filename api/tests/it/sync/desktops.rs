@@ -229,6 +229,7 @@ async fn a_folder_that_a_condition_closes_stays_listed_and_a_denied_one_does_not
     let denial = json!({
         "RoleID": ana.id, "Action": {"Name": "deny", "Value": "1"},
         "WorkspaceID": COMMON, "NodeID": uuid(&node, "common-files/d/secret").await,
+        "EvenOnFile": true,
     });
     node.call_as(&admin, "PUT", "/a/acl", denial).await;
     let roots = ["common-files/d/hr", "common-files/d/open"];

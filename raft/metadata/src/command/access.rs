@@ -1,5 +1,6 @@
 //! The commands for access: workspaces, grants, shares, links and security policies.
 
+pub(super) mod copy_closing;
 pub(super) mod follow_move;
 pub(super) mod grant;
 pub(super) mod link;

@@ -278,6 +278,7 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
         What::ScanAgain(_) => AuditDescription::other("scan-again", String::new()),
         What::RecheckBlocked(_) => AuditDescription::other("scan-blocked-again", String::new()),
         What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),
+        What::AdvanceCopyClosing(_) => return None,
         What::RaiseLevel(raise) => AuditDescription::other("raise-level", raise.level.to_string()),
         What::DeletePolicy(_) => AuditDescription::other("delete-policy", String::new()),
         What::PutJoinToken(_) => AuditDescription::other("make-join-token", String::new()),

@@ -9,10 +9,10 @@ use crate::state::files::path::{self, Located};
 use crate::state::files::{entry, freed_name, predecessor};
 use crate::state::past::bin_role;
 use crate::state::rights::bits;
-use crate::state::{limits, read};
+use crate::state::{limits, lineage, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
-    EntryPath, LocateAnswer, LocateManyAnswer, LocateManyQuery, LocateQuery,
+    EntryKind, EntryPath, LocateAnswer, LocateManyAnswer, LocateManyQuery, LocateQuery,
 };
 
 /// The length of the prefix by which entries are found.
@@ -55,7 +55,27 @@ pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, 
         }
         found.push(one);
     }
+    for entry in query.file_lineages.iter().take(limits::PAGE_MAX) {
+        if found.len() >= limits::PAGE_MAX {
+            break;
+        }
+        found.extend(files_of_lineage(sight, entry)?);
+    }
     Ok(Found::LocateMany(LocateManyAnswer { found }))
+}
+
+/// Finds the files of an entry's lineage that are in the tree, and outside recycle bins.
+fn files_of_lineage(sight: &Sight<'_>, entry: &[u8]) -> Result<Vec<LocateAnswer>, StateError> {
+    let mut files = Vec::new();
+    let Ok(entry) = EntryId::try_from(entry) else { return Ok(files) };
+    for row in lineage::relatives(sight.state, entry) {
+        let (key, record) = row?;
+        if record.kind() == EntryKind::File && files.len() < PREFIX_MATCHES_MAX {
+            let shown = show(sight, path::locate(sight.state, key.entry)?)?;
+            files.extend(shown.filter(|file| !file.is_of_bin()));
+        }
+    }
+    Ok(files)
 }
 
 pub(super) fn by_prefix(sight: &Sight<'_>, prefix: &[u8]) -> Result<Found, StateError> {

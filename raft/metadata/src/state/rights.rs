@@ -17,6 +17,7 @@ mod explain;
 mod files;
 pub mod gate;
 mod heir;
+pub mod hiding;
 pub(crate) mod lasting;
 mod layers;
 mod objects;

@@ -15,7 +15,7 @@ impl Office {
         let group = json!({"Uuid": new_uuid(), "ResourceGroup": "acl", "Policies": [{
             "id": "rule", "effect": "deny", "subjects": ["user:bob"], "resources": [resource],
             "actions": [action], "conditions": conditions,
-        }]});
+        }], "EvenOnFile": true});
         self.node.call_as(&self.admin, "PUT", "/a/policy", group).await;
     }
 

@@ -94,7 +94,8 @@ impl Player<'_> {
             "actions": ["read", "write", "upload"],
             "conditions": conditions,
         });
-        let group = json!({"Uuid": new_uuid(), "ResourceGroup": "acl", "Policies": [rule]});
+        let group = json!({"Uuid": new_uuid(), "ResourceGroup": "acl", "Policies": [rule],
+            "EvenOnFile": true});
         self.world.administer("PUT", "/a/policy", group).await;
     }
 

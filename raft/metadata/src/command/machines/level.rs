@@ -2,6 +2,7 @@
 //!
 //! Invariant: every member announces at least the level of the cluster.
 
+use crate::command::access::copy_closing;
 use crate::keys::{ClusterKey, NodeKey};
 use crate::level::Level;
 use crate::state::read;
@@ -30,6 +31,9 @@ pub(crate) fn check_raise(
             );
             return Err(refuse(RejectionCode::Unsafe, detail));
         }
+    }
+    if transaction.level() < Level::SIX && level >= Level::SIX {
+        copy_closing::begin(transaction)?;
     }
     if transaction.level() < Level::FOUR
         && level >= Level::FOUR

@@ -13,7 +13,8 @@ const DRAFT_ENDINGS: [&str; 3] = [".tmp", "___jb_tmp___", ".save"];
 const HIDDEN_ENDINGS: [&str; 6] = [".swp", ".swo", ".swn", ".swm", ".un~", ".kate-swp"];
 
 /// Returns the names of the files of which a new entry may be a copy.
-pub(crate) fn originals(name: &str, kind: EntryKind) -> Vec<&str> {
+#[must_use]
+pub fn originals(name: &str, kind: EntryKind) -> Vec<&str> {
     let mut found = Vec::new();
     // On macOS, this is a file or a folder that holds the file.
     found.extend(name.rsplit_once(".sb-").filter(|(_, end)| !end.contains('.')).map(|it| it.0));

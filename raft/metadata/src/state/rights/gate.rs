@@ -22,7 +22,7 @@ use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
 pub use call::{is_open_to_strangers, is_sign_in_path};
-pub use files::{FileRule, GrantLimit};
+pub use files::{FileRule, GrantLimit, entries_hidden_by};
 pub use json_conditions::JsonConditions;
 pub use person::Person;
 pub(super) use rule::folder_of;

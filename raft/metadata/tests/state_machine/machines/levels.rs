@@ -5,8 +5,8 @@ use skep_metadata::level::{EntryError, Level, decode_entry, encode_entry};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::cluster_command::What;
 use skep_metadata::wire::meta::v1::{
-    AddNode, Batch, Command, CreateDatasource, DeclareNodeLost, Done, Proposal, PutJoinToken,
-    RaiseLevel, RegisterBoot, Rejection, RejectionCode,
+    AddNode, Batch, Command, CopyClosing, CreateDatasource, DeclareNodeLost, Done, Proposal,
+    PutJoinToken, RaiseLevel, RegisterBoot, Rejection, RejectionCode,
 };
 
 use super::group::{Group, code};
@@ -78,6 +78,24 @@ fn the_newest_level_is_reached_from_every_earlier_one_in_one_step() {
         assert_eq!(is_dated, earlier < Level::FOUR, "the rise to level 4 is dated");
         assert_eq!(code(boot(&mut group, 1, &old)), RejectionCode::Unsafe);
     }
+}
+
+#[test]
+fn the_rise_to_level_six_makes_the_closing_of_copies_due_once() {
+    let mut group = made();
+    let advance = |group: &mut Group, after: u8, is_done: bool| {
+        let after = vec![after; 16].into();
+        let progress = CopyClosing { after, is_done, left_open: Vec::new() };
+        cluster(group, What::AdvanceCopyClosing(progress)).is_ok()
+    };
+    let raise = What::RaiseLevel(RaiseLevel { level: Level::SIX.0, prepared_nodes: vec![1] });
+    boot(&mut group, 1, &Level::NEWEST.announce("test")).unwrap();
+    cluster(&mut group, raise.clone()).unwrap();
+    assert!(advance(&mut group, 2, false));
+    assert!(!advance(&mut group, 1, false), "a former leader cannot turn it back");
+    assert!(advance(&mut group, 2, true));
+    cluster(&mut group, raise).unwrap();
+    assert!(!advance(&mut group, 3, false));
 }
 
 #[test]

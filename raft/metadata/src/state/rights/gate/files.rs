@@ -6,11 +6,13 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
-use super::rule::Rule;
+use super::rule::{Rule, folder_of};
 use super::{Asking, Person, Rules};
 use crate::state::rights::bits::{ADD, CHANGE, DOWNLOAD, READ, REMOVE};
 use crate::state::rights::entry_rules::{may_escape, passes_without_note};
-use crate::wire::meta::v1::{EntryProperty, EntryRule, EntryTest, RestoredName};
+use crate::wire::meta::v1::{
+    EntryProperty, EntryRule, EntryTest, PolicyGroupRecord, PolicyRule, RestoredName,
+};
 
 /// The actions that rules can name, and the rights that they stand for.
 pub(super) const FILE_ACTIONS: [(&str, u32); 5] = [
@@ -195,6 +197,16 @@ impl Rules {
         limit.rights &= !denied;
         limit
     }
+}
+
+/// Returns the entries that a rule names, if it forbids reading or downloading them.
+#[must_use]
+pub fn entries_hidden_by(group: &PolicyGroupRecord, rule: &PolicyRule) -> Vec<EntryId> {
+    if rule.allow || !rule.resources.iter().any(|resource| folder_of(resource).is_some()) {
+        return Vec::new();
+    }
+    let hiding = Rule::compile(group, rule).filter(|rule| bits_of(rule) & DOWNLOAD != 0);
+    hiding.map(|rule| rule.folders).unwrap_or_default()
 }
 
 pub(super) fn bits_of(rule: &Rule) -> u32 {
