@@ -407,6 +407,7 @@ export interface components {
         idmACL: {
             Action: components["schemas"]["idmACLAction"];
             Actions: components["schemas"]["idmACLAction"][];
+            EvenOnFile: boolean;
             ID: string;
             NodeID: string;
             RoleID: string;
@@ -437,6 +438,7 @@ export interface components {
         };
         idmPolicyGroup: {
             Description: string;
+            EvenOnFile: boolean;
             IsDefault: boolean;
             LastUpdated: number;
             Name: string;

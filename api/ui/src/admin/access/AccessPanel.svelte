@@ -17,7 +17,6 @@
   import { listClosedPaths } from './closed-paths';
   import ClosedPaths from './ClosedPaths.svelte';
   import ClosePath from './ClosePath.svelte';
-  import GrantDialog from './GrantDialog.svelte';
   import {
     ACCESS,
     defaultAccessIn,
@@ -73,8 +72,8 @@
     return read || write ? `${level} · ${limit}` : limit;
   }
 
-  const setAccess = () =>
-    openDialog(GrantDialog, {
+  const setAccess = async () =>
+    openDialog((await import('./GrantDialog.svelte')).default, {
       workspace,
       rows: grants.value!.list.flat().filter(({ WorkspaceID }) => WorkspaceID),
     });

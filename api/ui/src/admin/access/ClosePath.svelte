@@ -8,7 +8,7 @@
   import { t } from '../../language/language';
   import ChangeDialog from '../ChangeDialog.svelte';
   import type { PolicyGroup, Rule } from '../policies/rules';
-  import { appliesEverywhere, closingRule, groupOf, isStored } from './closed-paths';
+  import { closingRule, closingText, groupOf, isStored } from './closed-paths';
   import type { Workspace } from './workspaces';
 
   interface Props {
@@ -30,16 +30,10 @@
   });
 
   function close(rule: Rule) {
-    const sentences = [
-      t`Any file at or below this path is closed to them, however it gets there. The names of folders stay visible, the path follows no rename, and restores that move something will ask first.`,
-      ...(appliesEverywhere(workspace)
-        ? [t`This also closes the same path in other datasources.`]
-        : []),
-    ];
     openDialog(ChangeDialog, {
       title: t`Also close this path`,
       subtitle: rule.description,
-      text: sentences.join(' '),
+      text: closingText(workspace),
       action: t`Close path`,
       calls: [['PUT', '/a/policy', groupOf(workspace, rule)]],
     });

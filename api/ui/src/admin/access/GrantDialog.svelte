@@ -1,8 +1,10 @@
 <script lang="ts">
   import { messageOf } from '../../core/api';
-  import { idAt } from '../../core/item-id';
+  import { typedPath } from '../../core/item-id';
+  import { openDialog } from '../../core/overlays.svelte';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
+  import { stat } from '../../files/listing';
   import { t } from '../../language/language';
   import { listRoles, type Party } from '../../people/contacts';
   import PartyName from '../../people/PartyName.svelte';
@@ -13,6 +15,7 @@
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import { listGrantPolicies } from '../policies/rules';
+  import EncloseFile from './EncloseFile.svelte';
   import { ACCESS, rightsOf, valuesOf, type Workspace } from './workspaces';
 
   interface Props {
@@ -29,7 +32,7 @@
   let path = $state('');
 
   const roles = resource(listRoles);
-  const folder = resource(async () => path && idAt(path));
+  const folder = resource(async () => (path ? stat(typedPath(path)) : undefined));
   const policies = resource(listGrantPolicies);
   const canLimit = $derived(access === 'r' || access === 'rw');
 
@@ -45,7 +48,7 @@
     rows.filter(
       ({ RoleID, NodeID }) =>
         RoleID === party?.Uuid &&
-        (folder.value ? NodeID === folder.value : workspace.RootUUIDs.includes(NodeID)),
+        (folder.value ? NodeID === folder.value.id : workspace.RootUUIDs.includes(NodeID)),
     ),
   );
 
@@ -68,19 +71,28 @@
     ];
     return { Actions };
   });
-  const calls: Call[] = $derived([
-    [
-      'PUT',
-      '/a/acl',
-      { RoleID: party?.Uuid, WorkspaceID: workspace.UUID, NodeID: folder.value, ...change },
-    ],
-  ]);
+  const row = $derived({ RoleID: party?.Uuid ?? '', WorkspaceID: workspace.UUID, ...change });
+  const calls: Call[] = $derived([['PUT', '/a/acl', { ...row, NodeID: folder.value?.id }]]);
+
+  /** A policy on the party's entry for the whole workspace limits more than one file. */
+  const hasWholeEntry = $derived(
+    rows.some(
+      ({ RoleID, NodeID }) => RoleID === party?.Uuid && workspace.RootUUIDs.includes(NodeID),
+    ),
+  );
+  const hidesFile = $derived(
+    folder.value?.isFolder === false &&
+      !folder.error &&
+      (!canLimit || (!!policy && !hasWholeEntry)),
+  );
+  const enclose = () =>
+    openDialog(EncloseFile, { workspace, file: folder.value!, row, isBlock, onmoved: onclose });
 </script>
 
 <ChangeDialog
   title={t`Access to ${workspace.Label}`}
   action={t`Save access`}
-  disabled={!party || folder.loading || !!folder.error || (isBlock && !path)}
+  disabled={!party || folder.loading || !!folder.error || (isBlock && !path) || hidesFile}
   {calls}
   values={[party, access, policy, path]}
   {onclose}
@@ -107,5 +119,15 @@
       options={{ '': t`No policy`, ...policies.value }}
       bind:value={policy}
     />{/if}
+  {#if hidesFile}
+    <p class="note is-warn" role="status">
+      {t`A single file can’t be closed, because the copies that programs write beside it would stay open.`}
+    </p>
+    <div>
+      <button class="btn" type="button" disabled={!party || folder.loading} onclick={enclose}>
+        {t`Move into a closed folder`}
+      </button>
+    </div>
+  {/if}
   <Problem error={policies.error} />
 </ChangeDialog>

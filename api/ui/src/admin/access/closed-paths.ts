@@ -1,6 +1,7 @@
 // A closed path is an ordinary security policy, whose id begins with that of its workspace.
 
 import { randomUuid } from '../../core/forms';
+import { t } from '../../language/language';
 import { escaped } from '../policies/patterns';
 import { listGroups, type PolicyGroup, type Rule } from '../policies/rules';
 import type { Workspace } from './workspaces';
@@ -13,8 +14,19 @@ export async function listClosedPaths(workspace: Workspace, signal: AbortSignal)
 }
 
 /** A rule cannot name a whole datasource, and so has to apply in all of them. */
-export const appliesEverywhere = (workspace: Workspace) =>
+const appliesEverywhere = (workspace: Workspace) =>
   workspace.RootUUIDs.some((root) => root.startsWith('DATASOURCE:'));
+
+/** Explains what closing a path does. */
+export function closingText(workspace: Workspace) {
+  const sentences = [
+    t`Any file at or below this path is closed to them, however it gets there. The names of folders stay visible, the path follows no rename, and restores that move something will ask first.`,
+    ...(appliesEverywhere(workspace)
+      ? [t`This also closes the same path in other datasources.`]
+      : []),
+  ];
+  return sentences.join(' ');
+}
 
 /** Returns the rule that closes a path, and everything below it, to a role. */
 export function closingRule(
