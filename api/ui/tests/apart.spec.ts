@@ -10,6 +10,8 @@ test('a group that is kept apart finds only its own people', async ({ page, admi
   const near = await admin.createUser(family);
   const far = await admin.createUser(family);
   await admin.call('PUT', `/a/user/${group}`, { IsGroup: true });
+  // The people of the other tests share this cluster, and must go on seeing everybody.
+  await admin.call('PUT', '/a/role/ROOT_GROUP', { SeesEverybody: true });
   for (const { login } of [bob, near])
     await admin.call('PUT', `/a/user/${login}`, { GroupPath: `/${group}` });
 

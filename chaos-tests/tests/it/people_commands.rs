@@ -189,7 +189,14 @@ fn groups_roles_and_teams(operator: &Operator) {
             operator.run(&format!("{kind} keep-apart {name}{flag}"));
             assert_eq!(operator.json(&format!("{kind} list"))[0]["KeepApart"], expected, "{kind}");
         }
+        for (flag, expected) in [("", true), (" --off", false)] {
+            operator.run(&format!("{kind} see-everybody {name}{flag}"));
+            let listed = operator.json(&format!("{kind} list"));
+            assert_eq!(listed[0]["SeesEverybody"], expected, "{kind}");
+        }
     }
+    operator.run("group see-everybody /");
+    operator.shows("group list", &["the root group / sees everybody"]);
     operator.shows("group list", &["/staff/sales"]);
     operator.shows("group members /staff", &["bob", "standard"]);
     operator.shows("user show bob", &["/staff/sales", "Auditors", "Design"]);

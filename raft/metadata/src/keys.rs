@@ -43,7 +43,7 @@ pub use access::root_within::RootWithinKey;
 pub use access::security::{AuditArchiveKey, AuditSettingsKey, PolicyDigestKey, PolicyGroupKey};
 pub use access::workspace::{WorkspaceBySlugKey, WorkspaceKey};
 pub use access::workspace_by_root::WorkspaceByRootKey;
-pub use accounts::connector::{ConnectorKey, GroupRoleKey, UserBySubjectKey};
+pub use accounts::connector::{ConnectorKey, GroupRoleKey, KeptRoleKey, UserBySubjectKey};
 pub use accounts::desktop::DesktopWorkspacesKey;
 pub use accounts::mail::{MailCountKey, MailKey, MailSettingsKey};
 pub use accounts::organisation::OrganisationKey;
@@ -242,6 +242,7 @@ pub enum KeyKind {
     Connector = 185,
     UserBySubject = 186,
     GroupRole = 187,
+    KeptRole = 184,
     LinkByHash = 95,
     PolicyGroup = 97,
     WorkspaceByRoot = 94,

@@ -39,6 +39,9 @@ pub(crate) struct PutUserRequest {
     group_label: String,
     /// Lets the members of a user group see only each other. This is a Skep extension.
     keep_apart: Option<bool>,
+    /// Lets the members of a user group see everybody, unless they are kept apart. This is a Skep
+    /// extension.
+    sees_everybody: Option<bool>,
     /// `displayName`, `avatar`, `parameter:core.conf:lang`, `email`, `profile`, `locks`,
     /// `skep:quota_bytes`, `skep:quota_entries`. An outdated `skep:revision` is refused.
     attributes: Option<BTreeMap<String, String>>,
@@ -99,6 +102,7 @@ pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) ->
             name: given(sent.group_label).unwrap_or(login),
             label: attributes.remove(attributes::DISPLAY_NAME),
             keep_apart: sent.keep_apart,
+            sees_everybody: sent.sees_everybody,
             policies,
             create_only: sent.create_only,
         };
@@ -107,6 +111,9 @@ pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) ->
     }
     if sent.keep_apart == Some(true) {
         return Err(malformed("KeepApart: set it on a user group or a role").into());
+    }
+    if sent.sees_everybody == Some(true) {
+        return Err(malformed("SeesEverybody: set it on a user group or a role").into());
     }
     if let Some(user) = Viewer::calling(&caller)?.user_by_login(&login)? {
         check_login(&user.login, &sent.login)?;

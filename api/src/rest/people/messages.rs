@@ -39,6 +39,9 @@ pub(crate) struct UserMessage {
     /// Present for a user group, and true if its members see only each other.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keep_apart: Option<bool>,
+    /// Present for a user group, and true if its members see everybody unless they are kept apart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sees_everybody: Option<bool>,
     /// `displayName`, `email`, `profile`, `locks` and others, as far as the caller may see them.
     pub attributes: BTreeMap<String, String>,
     /// The roles and teams, as far as the caller may see them.
@@ -84,6 +87,7 @@ impl UserMessage {
             group_label: group.name.clone(),
             full_path: viewer.view.group_path(id)?,
             keep_apart: Some(group.keep_apart),
+            sees_everybody: Some(group.sees_everybody),
             attributes: BTreeMap::from([(attributes::DISPLAY_NAME.to_owned(), label.clone())]),
             ..Self::default()
         };
@@ -120,6 +124,8 @@ pub(crate) struct RoleMessage {
     force_override: bool,
     /// True if its members see only each other.
     keep_apart: bool,
+    /// True if its members see everybody, unless they are kept apart.
+    sees_everybody: bool,
     /// The time of the last change, in seconds since the Unix epoch.
     last_updated: i32,
     /// The state of the record. A change that sends back an outdated one is refused.
@@ -148,6 +154,7 @@ impl RoleMessage {
             label: holder.label().to_owned(),
             is_team: holder.is_team(),
             keep_apart: holder.keeps_apart(),
+            sees_everybody: holder.sees_everybody(),
             policies_context_editable: viewer.may(&rules, ObjectAction::EditRules),
             can_edit: viewer.may(&rules, ObjectAction::Write),
             can_manage: rules.is_managed_by(&viewer.subjects),

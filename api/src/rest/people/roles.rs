@@ -39,6 +39,9 @@ pub(crate) struct PutRoleRequest {
     force_override: Option<bool>,
     /// Lets the role's members see only each other. This is a Skep extension.
     keep_apart: Option<bool>,
+    /// Lets the role's members see everybody, unless they are kept apart. It is the only field of
+    /// `ROOT_GROUP` that can change. This is a Skep extension.
+    sees_everybody: Option<bool>,
     /// The rules of its visibility.
     policies: Option<Vec<PolicyMessage>>,
 }
@@ -92,6 +95,7 @@ pub(crate) async fn put_role(Path(uuid): Path<String>, request: RestRequest) -> 
         duties: sent.duties.map(|names| names.into_iter().map(Into::into).collect()),
         force_override: sent.force_override,
         keep_apart: sent.keep_apart,
+        sees_everybody: sent.sees_everybody,
         policies: sent.policies.as_deref().map(policies_of).transpose()?,
     };
     Ok(answer(changed(&roles::save(&caller, &form).await?, form.id)?))

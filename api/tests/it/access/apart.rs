@@ -3,6 +3,8 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use serde_json::{Value, json};
+use skep_api::app::AppOptions;
+use skep_metadata::level::Level;
 use skep_placement::ids::GroupId;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -54,11 +56,14 @@ async fn contacts(node: &Node, who: &Person) -> String {
     labels.join(" ")
 }
 
-/// Moves Bob into `/north`, which is not kept apart yet. Ana stays outside all groups.
+/// Moves Bob into `/north`, which is not kept apart yet. Ana stays outside all groups, and has a
+/// role that sees everybody.
 async fn office() -> Office {
     let office = Office::with(&["common-files/open/a.txt", "personal-files/shared/b.txt"]).await;
     office.node.user_group("/north").await;
     office.node.call_as(&office.admin, "PUT", "/a/user/bob", json!({"GroupPath": "/north"})).await;
+    let central = office.node.role(json!({"Label": "Central", "SeesEverybody": true})).await;
+    office.node.set_roles(&office.ana, &[&central]).await;
     office
 }
 
@@ -95,13 +100,96 @@ async fn members_see_each_other_and_whoever_is_shown_to_them_by_name() {
     assert_eq!(contacts(&node, &dee).await, "admin cy cy-team dee dee-team");
     assert_eq!(contacts(&node, &admin).await, everybody);
     node.call_as(&admin, "PUT", &format!("/a/role/{role}"), json!({"KeepApart": false})).await;
-    assert_eq!(contacts(&node, &dee).await, everybody.replace("ana ", ""));
+    assert_eq!(contacts(&node, &dee).await, "admin dee dee-group dee-team");
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn people_outside_all_circles_see_only_each_other() {
+    let Office { node, admin, ana, bob } = office().await;
+    let dee = party(&node, "", "dee").await.person;
+    let eve = party(&node, "", "eve").await.person;
+    let guest = node.external(&dee, "guest").await;
+    node.external(&bob, "visitor").await;
+    for login in ["bob", "eve", "visitor"] {
+        let rows = json!({"Policies": readable_by("*")});
+        node.call_as(&admin, "PUT", &format!("/a/user/{login}"), rows).await;
+    }
+    let everybody = contacts(&node, &eve).await;
+    let client = node.role(json!({"Label": "Client", "KeepApart": true})).await;
+    node.keep_apart("/north").await;
+    node.set_roles(&eve, &[&client]).await;
+    assert_eq!(contacts(&node, &dee).await, "admin ana dee dee-group dee-team eve-group guest");
+    assert_eq!(contacts(&node, &guest).await, "guest");
+    assert_eq!(contacts(&node, &ana).await, everybody);
+    for path in ["/a/user/bob", "/a/user/visitor", "/a/role/ROOT_GROUP"] {
+        assert_eq!(node.status_as(&dee, "GET", path, Value::Null).await, 404, "{path}");
+    }
+
+    node.set_roles(&eve, &[]).await;
+    let rest = "admin ana dee dee-group dee-team eve eve-group eve-team";
+    assert_eq!(contacts(&node, &eve).await, rest, "losing her circle shows her no other");
+    for (path, mut fields) in
+        [("/a/user/eve-group", json!({"IsGroup": true})), ("/a/role/ROOT_GROUP", json!({}))]
+    {
+        for (flag, seen) in [(true, everybody.as_str()), (false, rest)] {
+            fields["SeesEverybody"] = json!(flag);
+            let saved = node.call_as(&admin, "PUT", path, fields.clone()).await;
+            assert_eq!(saved["SeesEverybody"], flag, "{path}");
+            assert_eq!(contacts(&node, &eve).await, seen, "{path}");
+            assert_eq!(contacts(&node, &bob).await, "bob north visitor", "{path}");
+        }
+    }
+
+    let root = async || node.status_as(&eve, "GET", "/a/role/ROOT_GROUP", Value::Null).await;
+    let open = json!({"IsGroup": true, "KeepApart": false});
+    node.call_as(&admin, "PUT", "/a/user/north", open).await;
+    assert_eq!(root().await, 404, "one circle is left");
+    node.call_as(&admin, "DELETE", &format!("/a/role/{client}"), Value::Null).await;
+    assert_eq!(root().await, 200);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_rise_to_level_six_changes_nobodys_sight() {
+    for has_circle in [true, false] {
+        let node = Node::start_at_level(Level::FIVE, AppOptions::default()).await;
+        let admin = node.admin().await;
+        let ana = node.person("ana").await;
+        let bob = party(&node, "", "bob").await.person;
+        let guest = node.external(&ana, "guest").await;
+        node.call_as(&admin, "PUT", "/a/user/bob", json!({"Policies": readable_by("*")})).await;
+        if has_circle {
+            node.keep_apart("/bob-group").await;
+        }
+        let sights = async || {
+            [
+                contacts(&node, &ana).await,
+                contacts(&node, &bob).await,
+                contacts(&node, &guest).await,
+            ]
+        };
+        let before = sights().await;
+        assert_eq!(before[0], "admin ana bob bob-group bob-team guest");
+        let root = "/a/role/ROOT_GROUP";
+        for (flag, status) in [(false, 200), (true, 409)] {
+            let body = json!({"SeesEverybody": flag});
+            assert_eq!(node.status_as(&admin, "PUT", root, body).await, status);
+        }
+        node.raise_level().await;
+        assert_eq!(sights().await, before);
+        let mut form = node.call_as(&admin, "GET", root, Value::Null).await;
+        assert_eq!(form["SeesEverybody"], has_circle);
+        form["SeesEverybody"] = json!(false);
+        node.call_as(&admin, "PUT", root, form).await;
+        assert_eq!(contacts(&node, &ana).await.contains("bob"), !has_circle);
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_an_administrator_changes_the_flag_and_only_on_purpose() {
-    let Office { node, admin, bob, .. } = office().await;
+    let Office { node, admin, ana, bob } = office().await;
     node.keep_apart("/north").await;
     let role = format!("/a/role/{}", node.role(json!({"Label": "A"})).await);
     node.call_as(&admin, "PUT", &role, json!({"KeepApart": true})).await;
@@ -115,6 +203,13 @@ async fn only_an_administrator_changes_the_flag_and_only_on_purpose() {
         (&bob, team.as_str(), json!({"KeepApart": true}), 403),
         (&admin, team.as_str(), json!({"KeepApart": true}), 400),
         (&admin, "/a/user/bob", json!({"KeepApart": true}), 400),
+        (&bob, team.as_str(), json!({"SeesEverybody": true}), 403),
+        (&ana, "/a/role/ROOT_GROUP", json!({"SeesEverybody": true}), 403),
+        (&admin, team.as_str(), json!({"SeesEverybody": true}), 400),
+        (&admin, role.as_str(), json!({"SeesEverybody": true}), 400),
+        (&admin, "/a/user/north", json!({"IsGroup": true, "SeesEverybody": true}), 400),
+        (&admin, "/a/user/bob", json!({"SeesEverybody": true}), 400),
+        (&admin, "/a/role/ROOT_GROUP", json!({"SeesEverybody": true, "Label": "All"}), 400),
         // A form that was read before the flag was set does not clear it in passing.
         (&admin, role.as_str(), json!({"Label": "Stale", "KeepApart": false}), 409),
     ] {

@@ -120,6 +120,8 @@ async fn people_who_are_kept_apart_read_each_other_by_name_only_in_a_cell() {
     let scene = ChatScene::start().await;
     let ChatScene { node, ana, cell, .. } = &scene;
     node.keep_apart("/north").await;
+    let root = json!({"SeesEverybody": true});
+    node.call_as(&node.admin().await, "PUT", "/a/role/ROOT_GROUP", root).await;
     let bob = node.person_with("bob", json!({"GroupPath": "/north"})).await;
     let cy = node.person("cy").await;
     let members = [&bob, &cy].map(|who| crate::shares::member(&who.id, "r"));

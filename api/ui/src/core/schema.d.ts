@@ -462,6 +462,7 @@ export interface components {
             Policies?: components["schemas"]["serviceResourcePolicy"][];
             PoliciesContextEditable: boolean;
             Revision: string;
+            SeesEverybody: boolean;
             UserRole: boolean;
             Uuid: string;
         };
@@ -479,6 +480,7 @@ export interface components {
             Policies?: components["schemas"]["serviceResourcePolicy"][];
             PoliciesContextEditable: boolean;
             Roles?: components["schemas"]["idmRole"][];
+            SeesEverybody?: boolean | null;
             Uuid: string;
         };
         idmUserMetaNamespace: {

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::account::USER_COLUMNS;
 use crate::cli::consent::Consent;
 use crate::cli::errors::CliError;
+use crate::cli::output;
 use crate::cli::rest::{RestTarget, encoded};
 use crate::cli::table::{Column, text};
 
@@ -15,12 +16,14 @@ Examples:
   skep user move alice /staff
   skep group members /staff --json";
 
-const COLUMNS: [Column; 4] = [
+const COLUMNS: [Column; 5] = [
     ("path", "/FullPath", text),
     ("name", "/Attributes/displayName", text),
     ("id", "/Uuid", text),
     ("kept apart", "/KeepApart", text),
+    ("sees everybody", "/SeesEverybody", text),
 ];
+const ROOT: &str = "/a/role/ROOT_GROUP";
 
 /// Lists, creates or deletes user groups.
 #[derive(Debug, Args)]
@@ -51,7 +54,17 @@ enum GroupCommand {
     KeepApart {
         #[command(flatten)]
         group: NamedGroup,
-        /// Lets them see everybody again.
+        /// Ends that.
+        #[arg(long)]
+        off: bool,
+    },
+    /// Lets the group's members see the people who are kept apart, unless they are kept apart too.
+    SeeEverybody {
+        #[command(flatten)]
+        target: RestTarget,
+        /// The group's path, such as /staff/sales, or / for all people.
+        path: String,
+        /// Ends that.
         #[arg(long)]
         off: bool,
     },
@@ -66,7 +79,12 @@ enum GroupCommand {
 
 pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
     match &arguments.command {
-        GroupCommand::List(target) => target.list(&all(target)?, &COLUMNS, "no user group"),
+        GroupCommand::List(target) => {
+            target.list(&all(target)?, &COLUMNS, "no user group");
+            if !target.json && target.get(ROOT)?["SeesEverybody"] == true {
+                output::line("the root group / sees everybody");
+            }
+        }
         GroupCommand::Create(NamedGroup { target, path }) => {
             let (parent, name) = path.rsplit_once('/').unwrap_or_default();
             let group = json!({"IsGroup": true, "GroupPath": parent, "GroupLabel": name});
@@ -77,13 +95,19 @@ pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
             target.list(&members(target, path)?, &USER_COLUMNS, "no member");
         }
         GroupCommand::KeepApart { group: NamedGroup { target, path }, off } => {
-            let (parent, name) = path.rsplit_once('/').unwrap_or_default();
-            let id = id_of(target, path)?;
-            let group =
-                json!({"IsGroup": true, "Uuid": id, "GroupPath": parent, "KeepApart": !off});
             let state = if *off { "no longer" } else { "now" };
             let done = format!("group {path} is {state} kept apart");
-            target.change(&format!("PUT /a/user/{}", encoded(name)), &group, &done)?;
+            set(target, path, json!({"KeepApart": !off}), &done)?;
+        }
+        GroupCommand::SeeEverybody { target, path, off } => {
+            let fields = json!({"SeesEverybody": !off});
+            let state = if *off { "no longer" } else { "now" };
+            let done = format!("group {path} {state} sees everybody");
+            if path == "/" {
+                target.change(&format!("PUT {ROOT}"), &fields, &done)?;
+            } else {
+                set(target, &normalized(path).map_err(CliError::failed)?, fields, &done)?;
+            }
         }
         GroupCommand::Delete { group: NamedGroup { target, path }, consent } => {
             let names: Vec<_> = path.split('/').map(encoded).collect();
@@ -98,6 +122,15 @@ pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// Changes fields of the existing group at a path.
+fn set(target: &RestTarget, path: &str, mut fields: Value, done: &str) -> Result<(), CliError> {
+    let (parent, name) = path.rsplit_once('/').unwrap_or_default();
+    fields["IsGroup"] = json!(true);
+    fields["Uuid"] = json!(id_of(target, path)?);
+    fields["GroupPath"] = json!(parent);
+    target.change(&format!("PUT /a/user/{}", encoded(name)), &fields, done)
 }
 
 /// Returns the users in and below the group at a path.

@@ -19,12 +19,13 @@ Examples:
   skep team create Design --owner alice
   skep team add Design bob";
 
-const COLUMNS: [Column; 5] = [
+const COLUMNS: [Column; 6] = [
     ("name", "/Label", text),
     ("id", "/Uuid", text),
     ("applies to", "/AutoApplies", text),
     ("overrides", "/ForceOverride", text),
     ("kept apart", "/KeepApart", text),
+    ("sees everybody", "/SeesEverybody", text),
 ];
 
 /// Manages roles, which administrators give to users.
@@ -76,7 +77,15 @@ enum RoleCommand {
     KeepApart {
         #[command(flatten)]
         role: NamedRole,
-        /// Lets them see everybody again.
+        /// Ends that.
+        #[arg(long)]
+        off: bool,
+    },
+    /// Lets the role's members see the people who are kept apart, unless they are kept apart too.
+    SeeEverybody {
+        #[command(flatten)]
+        role: NamedRole,
+        /// Ends that.
         #[arg(long)]
         off: bool,
     },
@@ -141,6 +150,12 @@ pub(in crate::cli) fn run_role(arguments: &RoleArguments) -> Result<(), CliError
             let state = if *off { "no longer" } else { "now" };
             let done = format!("role {name} is {state} kept apart");
             target.change(&call, &json!({"KeepApart": !off}), &done)
+        }
+        RoleCommand::SeeEverybody { role: NamedRole { target, name }, off } => {
+            let call = format!("PUT /a/role/{}", RoleKind::Role.id_of(target, name)?);
+            let state = if *off { "no longer" } else { "now" };
+            let done = format!("role {name} {state} sees everybody");
+            target.change(&call, &json!({"SeesEverybody": !off}), &done)
         }
         RoleCommand::Existing(command) => RoleKind::Role.run(command),
     }

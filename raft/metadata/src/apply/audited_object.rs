@@ -51,6 +51,7 @@ impl AuditedObject {
             visibility.extend(duties::described(record).map(str::to_owned));
         }
         visibility.extend(holder.keeps_apart().then(|| "its members are kept apart".to_owned()));
+        visibility.extend(holder.sees_everybody().then(|| "its members see everybody".to_owned()));
         Ok(Some(Self {
             id: people::record_bytes(role),
             name: name_of(state, role)?.trim_matches('"').to_owned(),

@@ -1,5 +1,6 @@
 //! The commands for accounts: users, roles, signing in, tokens and connectors.
 
+pub(super) mod circles;
 pub(super) mod connector;
 pub(super) mod desktop;
 pub(super) mod hand_over;

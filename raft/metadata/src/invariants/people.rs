@@ -8,11 +8,12 @@ use skep_placement::ids::Stamp;
 
 use super::InvariantChecker;
 use crate::keys::{
-    DesktopWorkspacesKey, InboxKey, MailDueKey, MemberKey, MessageByIdKey, MessageKey, OwnedKind,
-    ParticipantKey, ReadMarkKey, RoleKey, Room, RoomKey, StateKey, TrailingName, UserByGroupKey,
-    UserGroupByNameKey, UserGroupKey, UserKey, UserRolesKey, WatchByUserKey, WatchKey,
-    WorkspaceKey,
+    ClusterKey, DesktopWorkspacesKey, InboxKey, KeptRoleKey, MailDueKey, MemberKey, MessageByIdKey,
+    MessageKey, OwnedKind, ParticipantKey, ReadMarkKey, RoleKey, Room, RoomKey, StateKey,
+    TrailingName, UserByGroupKey, UserGroupByNameKey, UserGroupKey, UserKey, UserRolesKey,
+    WatchByUserKey, WatchKey, WorkspaceKey,
 };
+use crate::level::Level;
 use crate::state::people::{self, group_of, owned_key, owned_workspace_key, parent_of};
 use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
@@ -25,6 +26,12 @@ pub fn people_violations(state: &dyn ReadState) -> Result<Vec<String>, StateErro
     let mut check = InvariantChecker::of(state);
     check.user_groups()?;
     check.memberships()?;
+    for (KeptRoleKey { role, user }, _) in check.all::<KeptRoleKey>()? {
+        check.has(&MemberKey { role, user })?;
+    }
+    let is_noted = read::get(state, &ClusterKey {})?.is_some_and(|cluster| cluster.has_circles);
+    let exists = Level::of(state)? >= Level::SIX && people::any_keeps_apart(state)?;
+    check.ensure(is_noted == exists, || "the note on circles differs from a recount".to_owned());
     for (DesktopWorkspacesKey { user }, _) in check.all::<DesktopWorkspacesKey>()? {
         check.has(&UserKey { user })?;
     }

@@ -134,6 +134,17 @@ impl RoleHolder {
         }
     }
 
+    /// Returns true for a user group or role whose members see everybody, unless they are kept
+    /// apart.
+    #[must_use]
+    pub fn sees_everybody(&self) -> bool {
+        match self {
+            Self::User(_) => false,
+            Self::Group(group) => group.sees_everybody,
+            Self::Role(role) => role.sees_everybody,
+        }
+    }
+
     /// Returns true for a team.
     #[must_use]
     pub fn is_team(&self) -> bool {
@@ -188,7 +199,28 @@ impl SystemView {
 
     /// Looks up a user group, which may be the root group.
     pub fn user_group(&self, group: RecordId) -> Result<Option<UserGroupRecord>, StateError> {
-        user_group(self.state(), group)
+        let mut record = user_group(self.state(), group)?;
+        if let Some(root) = record.as_mut().filter(|_| group == ROOT_GROUP) {
+            root.sees_everybody = self.cluster()?.is_some_and(|it| it.root_sees_everybody);
+        }
+        Ok(record)
+    }
+
+    /// Returns true if an id is that of a role or user group that keeps its members apart.
+    pub fn keeps_apart(&self, id: RecordId) -> Result<bool, StateError> {
+        if id == ROOT_GROUP {
+            return Ok(false);
+        }
+        Ok(match self.role(id)? {
+            Some(role) => role.keep_apart,
+            None => self.user_group(id)?.is_some_and(|group| group.keep_apart),
+        })
+    }
+
+    /// Returns the user groups directly below one.
+    pub fn groups_in(&self, parent: RecordId) -> Result<Vec<UserGroupRecord>, StateError> {
+        let ids = stored_ids(&self.all::<UserGroupByNameKey>(&[&parent])?)?;
+        ids.into_iter().map(|group| read::expect(self.state(), &UserGroupKey { group })).collect()
     }
 
     /// Looks up a user group by a path such as `/staff/sales`.
@@ -218,6 +250,9 @@ impl SystemView {
 
     /// Looks up the user, user group, role or team with an id.
     pub fn role_holder(&self, role: RecordId) -> Result<Option<RoleHolder>, StateError> {
+        if role == ROOT_GROUP {
+            return Ok(self.user_group(role)?.map(RoleHolder::Group));
+        }
         role_holder(self.state(), role)
     }
 
@@ -283,6 +318,15 @@ pub(crate) fn externals_per_user(state: &dyn ReadState) -> Result<u32, StateErro
     let rules = read::get(state, &crate::keys::ClusterKey {})?.and_then(|cluster| cluster.sharing);
     let chosen = rules.map(|rules| rules.externals_per_user).filter(|count| *count != 0);
     Ok(chosen.unwrap_or(super::limits::EXTERNALS_PER_USER))
+}
+
+/// Returns true if a role or user group keeps its members apart. It may read all of them.
+pub(crate) fn any_keeps_apart(state: &dyn ReadState) -> Result<bool, StateError> {
+    let groups = read::rows::<UserGroupKey>(state, &[], Direction::Forward);
+    let roles = read::rows::<RoleKey>(state, &[], Direction::Forward);
+    let groups = groups.map(|row| row.map(|(_, group)| group.keep_apart));
+    let mut flags = groups.chain(roles.map(|row| row.map(|(_, role)| role.keep_apart)));
+    flags.find(|flag| !matches!(flag, Ok(false))).unwrap_or(Ok(false))
 }
 
 pub(crate) fn roles_of(

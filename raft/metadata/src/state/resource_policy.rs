@@ -16,6 +16,7 @@ use std::sync::Arc;
 use skep_placement::ids::RecordId;
 
 use self::circles::Circles;
+pub use self::circles::REST;
 use super::limits;
 use super::people::{
     ROOT_GROUP, RoleHolder, optional_id, parse_role, profile_named, profile_of, role_text,
@@ -112,7 +113,8 @@ impl Subjects {
         })
     }
 
-    /// Returns the roles and user groups that keep the user apart. Most users have none.
+    /// Returns the roles and user groups that keep the user apart, or only [`REST`]. The list is
+    /// empty for a user who sees everybody.
     #[must_use]
     pub fn circles(&self) -> &[RecordId] {
         self.circles.as_ref().map(|circles| circles.ids.as_slice()).unwrap_or_default()
@@ -312,7 +314,7 @@ impl Visibility {
 
     fn is_outside(&self, subjects: &Subjects) -> bool {
         let Some(circles) = &subjects.circles else { return false };
-        !self.anchors.iter().any(|anchor| circles.include(*anchor))
+        !circles.include(&self.anchors)
     }
 
     fn owned_by(owner: Option<RecordId>) -> Self {

@@ -68,6 +68,7 @@ impl SavedForm {
         form.ranks.extend(record.duties.iter().map(|it| (format!("duty {it}"), 1)));
         form.ranks.insert("overrides".to_owned(), record.force_override.into());
         form.ranks.extend(record.keep_apart.then(|| ("kept apart".to_owned(), -1)));
+        form.ranks.extend(record.sees_everybody.then(|| ("sees everybody".to_owned(), 1)));
         form
     }
 

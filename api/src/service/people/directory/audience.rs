@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use skep_metadata::state::people::{ROOT_GROUP, RoleHolder};
-use skep_metadata::state::resource_policy::{Subjects, Visibility};
+use skep_metadata::state::resource_policy::{REST, Subjects, Visibility};
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
 use skep_ports::error_code::Failure;
@@ -14,7 +14,7 @@ use crate::service::people::identity::record_id;
 /// Some of the viewers who are kept apart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Audience {
-    /// Those for whom this role or user group is a circle.
+    /// Those for whom this role or user group is a circle, or who are in the [`REST`].
     Circle(RecordId),
     /// Those who have this role of any kind, which a row names.
     Named(RecordId),
@@ -54,6 +54,11 @@ impl CircleMembers {
         }
         let rules = Visibility::of_holder(holder);
         let circles = rules.anchors().iter().filter_map(|anchor| self.0.get(anchor)).flatten();
-        circles.copied().map(Audience::Circle).chain(rules.named().map(Audience::Named)).collect()
+        let mut audiences: Vec<_> = circles.copied().map(Audience::Circle).collect();
+        if audiences.is_empty() {
+            audiences.push(Audience::Circle(REST));
+        }
+        audiences.extend(rules.named().map(Audience::Named));
+        audiences
     }
 }

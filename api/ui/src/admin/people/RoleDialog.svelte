@@ -18,6 +18,7 @@
     Label: role?.Label ?? '',
     Duties: role?.Duties ?? [],
     KeepApart: role?.KeepApart ?? false,
+    SeesEverybody: role?.SeesEverybody ?? false,
     AutoApplies: role?.AutoApplies ?? [],
     ForceOverride: role?.ForceOverride ?? false,
   });
@@ -38,7 +39,7 @@
 >
   <TextField label={t`Name`} required bind:value={form.Label} />
   <DutiesField bind:value={form.Duties} />
-  <KeepApartField bind:checked={form.KeepApart} />
+  <KeepApartField bind:checked={form.KeepApart} bind:seesEverybody={form.SeesEverybody} />
   <Checkboxes
     label={t`Everyone with these profiles has it`}
     options={PROFILES}

@@ -15,9 +15,13 @@
   import { DUTY_NAMES } from './duties';
   import GroupDialog from './GroupDialog.svelte';
   import RoleDialog from './RoleDialog.svelte';
+  import RootSight from './RootSight.svelte';
 
   const groups = liveResource(findGroups);
   const roles = liveResource(listRoles);
+  const hasCircles = $derived(
+    [...(groups.value ?? []), ...(roles.value ?? [])].some(({ KeepApart }) => KeepApart),
+  );
 
   const groupMenu = (group: Group, name = group.FullPath) => ({
     name,
@@ -53,8 +57,9 @@
   });
 </script>
 
-{#snippet apart(isApart?: boolean | null)}
+{#snippet apart(isApart?: boolean | null, seesAll?: boolean | null)}
   {#if isApart}<span class="soft small">{t`kept apart`}</span>{/if}
+  {#if seesAll}<span class="soft small">{t`sees everybody`}</span>{/if}
 {/snippet}
 
 {#snippet members(href: string)}
@@ -84,12 +89,12 @@
           menu={groupMenu}
           empty={t`There are no groups yet.`}
         >
-          {#snippet cells({ FullPath: path, KeepApart })}
+          {#snippet cells({ FullPath: path, KeepApart, SeesEverybody })}
             {const start = $derived(path.lastIndexOf('/') + 1)}<td>
               <span class="soft">{path.slice(1, start)}</span><b class="strong">
                 {path.slice(start)}
               </b>
-              {@render apart(KeepApart)}
+              {@render apart(KeepApart, SeesEverybody)}
             </td>{@render members(membersUrl({ group: path }))}{/snippet}
         </Table>
       {/snippet}
@@ -108,7 +113,7 @@
         >
           {#snippet cells(role)}<td>
               <b class="strong">{role.Label}</b>
-              {@render apart(role.KeepApart)}
+              {@render apart(role.KeepApart, role.SeesEverybody)}
             </td><td>
               {formatList(role.Duties?.map((duty) => DUTY_NAMES[duty]) ?? []) || '–'}
             </td><td>
@@ -120,4 +125,5 @@
       {/snippet}
     </Loaded>
   </section>
+  <RootSight {hasCircles} />
 </Screen>

@@ -63,6 +63,7 @@ pub(super) fn group(names: &Names<'_>, _: &UserGroupKey, group: &UserGroupRecord
         .text("label", &group.label)
         .named("group", names, group.above.last())?
         .flag("members are kept apart", group.keep_apart)
+        .flag("members see everybody", group.sees_everybody)
         .visibility(names, &Visibility::of_group(group))
 }
 
@@ -72,6 +73,7 @@ pub(super) fn role(names: &Names<'_>, _: &RoleKey, role: &RoleRecord) -> Stated 
         .list("applies to profiles", role.auto_applies().map(profile_name))
         .flag("overrides personal rights", role.force_override)
         .flag("members are kept apart", role.keep_apart)
+        .flag("members see everybody", role.sees_everybody)
         .text("name", &role.label)
         .named("owner", names, [&role.owner])?
         .visibility(names, &Visibility::of_role(role))

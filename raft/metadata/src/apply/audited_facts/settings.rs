@@ -27,6 +27,7 @@ pub(super) fn cluster(names: &Names<'_>, _: &ClusterKey, cluster: &ClusterRecord
         .number("longest life of a link in days", sharing.link_days_max)
         .number("default life of a link in days", sharing.link_days_default)
         .number("external users per user", sharing.externals_per_user)
+        .flag("the root group sees everybody", cluster.root_sees_everybody)
         .named("default versioning policy", names, [&cluster.default_policy])?
         .list("paused workers", paused.map(|(name, _)| name.as_str()))
         .text("backup target", backups.target)

@@ -9,8 +9,10 @@ use skep_placement::ids::RecordId;
 use super::{owned, role, user, user_group};
 use crate::command::access::rights_revision;
 use crate::keys::{
-    MemberKey, OwnedKey, OwnedKind, RetiredIdKey, UserByGroupKey, UserKey, UserRolesKey,
+    KeptRoleKey, MemberKey, OwnedKey, OwnedKind, RetiredIdKey, UserByGroupKey, UserKey,
+    UserRolesKey,
 };
+use crate::level::Level;
 use crate::state::people::{self, group_of, owned_key};
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
@@ -202,7 +204,11 @@ fn change(
     }
     for (before, after) in [(&was.roles, &is.roles), (&was.teams, &is.teams)] {
         for role in before.iter().filter(|role| !after.contains(role)) {
-            transaction.delete(&MemberKey { role: id(role, "role id")?, user });
+            let role = id(role, "role id")?;
+            transaction.delete(&MemberKey { role, user });
+            if transaction.level() >= Level::SIX {
+                transaction.delete(&KeptRoleKey { role, user });
+            }
         }
         for role in after.iter().filter(|role| !before.contains(role)) {
             transaction.put(&MemberKey { role: id(role, "role id")?, user }, &());

@@ -6,7 +6,7 @@
 
 use skep_placement::ids::RecordId;
 
-use super::{membership, owned, user};
+use super::{circles, membership, owned, user};
 use crate::command::access::{grant, rights_revision};
 use crate::command::compare_and_set;
 use crate::keys::{OwnedKey, OwnedKind, RetiredIdKey, RoleKey};
@@ -37,10 +37,16 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutRole) -> Resul
         }
         Some(was) if was.duties != role.duties => rights_revision::raise(transaction),
         Some(was) if was.keep_apart != role.keep_apart => rights_revision::raise(transaction),
+        Some(was) if was.sees_everybody != role.sees_everybody => {
+            rights_revision::raise(transaction);
+        }
         Some(_) => {}
     }
     apply_to_profiles(transaction, role)?;
     transaction.put(&key, &RoleRecord { changed_at: transaction.stamp(), ..role.clone() });
+    if role.keep_apart != was.as_ref().is_some_and(|was| was.keep_apart) {
+        circles::recount(transaction)?;
+    }
     if was.is_none() {
         owned::check_count::<RoleKey>(transaction, &[], limits::ROLES_MAX, "roles and teams")?;
     }
@@ -56,8 +62,12 @@ pub(crate) fn delete(
     retire(transaction, role)?;
     membership::remove_all(transaction, role)?;
     owned::reindex(transaction, [owned_key(&record.owner, OwnedKind::Team, &record.id), None]);
+    let was_circle = record.keep_apart;
     apply_to_profiles(transaction, &RoleRecord { auto_applies: Vec::new(), ..record })?;
     transaction.delete(&RoleKey { role });
+    if was_circle {
+        circles::recount(transaction)?;
+    }
     Ok(Done::default())
 }
 
@@ -112,6 +122,12 @@ fn check(role: &RoleRecord) -> Result<(), Stop> {
     }
     if role.is_team && role.keep_apart {
         return Err(invalid("members can leave a team, so it cannot keep them apart"));
+    }
+    if role.is_team && role.sees_everybody {
+        return Err(invalid("a team cannot see everybody; give its members a role that does"));
+    }
+    if role.keep_apart && role.sees_everybody {
+        return Err(invalid(circles::BOTH_FLAGS));
     }
     if !role.is_team && !role.owner.is_empty() {
         return Err(invalid("only a team has an owner"));

@@ -4,14 +4,15 @@
 
 use skep_placement::ids::RecordId;
 
-use super::{owned, role};
+use super::{circles, owned, role};
 use crate::command::access::rights_revision;
 use crate::command::compare_and_set;
 use crate::keys::{TrailingName, UserByGroupKey, UserGroupByNameKey, UserGroupKey};
+use crate::level::Level;
 use crate::state::files::path;
 use crate::state::machines::cluster;
 use crate::state::people::{self, ROOT_GROUP, parent_of};
-use crate::state::rejection::{Stop, id, refuse, required, text};
+use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read, resource_policy};
 use crate::wire::meta::v1::{DeleteUserGroup, Done, PutUserGroup, RejectionCode, UserGroupRecord};
@@ -21,7 +22,11 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutUserGroup) -> 
     cluster::require(transaction)?;
     let mut group = required(command.group.as_ref(), "user group")?.clone();
     let key = UserGroupKey { group: id(&group.id, "user group id")? };
+    if key.group == ROOT_GROUP && transaction.level() >= Level::SIX {
+        return circles::put_root(transaction, &group);
+    }
     let was = transaction.get(&key)?;
+    let was_circle = was.as_ref().is_some_and(|was| was.keep_apart);
     let changed_at = was.as_ref().map(|was| was.changed_at);
     compare_and_set::check("user group with this id", changed_at, command.changed_at_was)?;
     if let Some(fault) = path::name_fault(&group.name) {
@@ -29,9 +34,15 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutUserGroup) -> 
     }
     text(&group.label, "label", limits::NAME_BYTES_MAX)?;
     resource_policy::check(&group.policies)?;
+    if group.keep_apart && group.sees_everybody {
+        return Err(invalid(circles::BOTH_FLAGS));
+    }
     if let Some(was) = was {
         transaction.delete(&by_name(&was));
-        if was.policies != group.policies || was.keep_apart != group.keep_apart {
+        if was.policies != group.policies
+            || was.keep_apart != group.keep_apart
+            || was.sees_everybody != group.sees_everybody
+        {
             rights_revision::raise(transaction);
         }
         group.above = was.above;
@@ -53,6 +64,9 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutUserGroup) -> 
     group.changed_at = transaction.stamp();
     transaction.put(&by_name(&group), &group.id);
     transaction.put(&key, &group);
+    if group.keep_apart != was_circle {
+        circles::recount(transaction)?;
+    }
     owned::check_count::<UserGroupKey>(transaction, &[], limits::USER_GROUPS_MAX, "user groups")?;
     Ok(Done { created: changed_at.is_none(), ..Done::default() })
 }
@@ -76,6 +90,9 @@ pub(crate) fn delete(
     role::retire(transaction, group)?;
     transaction.delete(&by_name(&record));
     transaction.delete(&UserGroupKey { group });
+    if record.keep_apart {
+        circles::recount(transaction)?;
+    }
     Ok(Done::default())
 }
 

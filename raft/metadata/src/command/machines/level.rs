@@ -3,6 +3,7 @@
 //! Invariant: every member announces at least the level of the cluster.
 
 use crate::command::access::copy_closing;
+use crate::command::accounts::circles;
 use crate::keys::{ClusterKey, NodeKey};
 use crate::level::Level;
 use crate::state::read;
@@ -32,15 +33,16 @@ pub(crate) fn check_raise(
             return Err(refuse(RejectionCode::Unsafe, detail));
         }
     }
-    if transaction.level() < Level::SIX && level >= Level::SIX {
-        copy_closing::begin(transaction)?;
-    }
     if transaction.level() < Level::FOUR
         && level >= Level::FOUR
         && let Some(mut cluster) = transaction.get(&ClusterKey {})?
     {
         cluster.level_four_at = transaction.stamp();
         transaction.put(&ClusterKey {}, &cluster);
+    }
+    if transaction.level() < Level::SIX && level >= Level::SIX {
+        copy_closing::begin(transaction)?;
+        circles::rise_to_six(transaction)?;
     }
     Ok(Done::default())
 }

@@ -1,9 +1,10 @@
 //! Connectors, and the users and roles that stand for their people and groups.
 
 use bytes::Bytes;
+use skep_placement::ids::RecordId;
 
 use crate::keys::{TerminatedName, TrailingName, state_key};
-use crate::wire::meta::v1::ConnectorRecord;
+use crate::wire::meta::v1::{ConnectorRecord, KeptRole};
 
 state_key!(
     /// The key of a connector.
@@ -31,4 +32,14 @@ state_key!(
         /// The key of a `GroupRole`.
         key: TrailingName,
     } in Meta, GroupRole holds Bytes
+);
+
+state_key!(
+    /// Marks a role that a user still has only because it restricts them. It goes with the role.
+    KeptRoleKey {
+        /// The id of the role.
+        role: RecordId,
+        /// The id of the user.
+        user: RecordId,
+    } in Meta, KeptRole holds KeptRole
 );

@@ -6,16 +6,17 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use skep_placement::ids::RecordId;
 
 use crate::keys::{
-    ConnectorKey, GroupRoleKey, RoleKey, TerminatedName, TrailingName, UserByLoginKey,
+    ConnectorKey, GroupRoleKey, KeptRoleKey, RoleKey, TerminatedName, TrailingName, UserByLoginKey,
     UserBySubjectKey, UserKey, UserRolesKey,
 };
 use crate::state::read;
 use crate::store::{Direction, ReadState, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
-    ConfirmPerson, ConnectedAccount, ConnectorRecord, RoleRecord, UserRecord,
+    ConfirmPerson, ConnectedAccount, ConnectorRecord, KeptRole, RoleRecord, UserRecord,
 };
 
 /// The getters fail only if the store fails or is corrupt. The node must then stop.
@@ -42,6 +43,20 @@ impl SystemView {
         let connector = TerminatedName(connector.to_owned());
         let rows = read::rows::<GroupRoleKey>(self.state(), &[&connector], Direction::Forward);
         rows.map(|row| row.map(|(key, id)| (id, key.key.0))).collect()
+    }
+
+    /// Returns the mark of a role that a user has only because it restricts them.
+    pub fn kept_role(
+        &self,
+        role: RecordId,
+        user: RecordId,
+    ) -> Result<Option<KeptRole>, StateError> {
+        self.one(&KeptRoleKey { role, user })
+    }
+
+    /// Iterates over the keys of all such marks, ordered by role.
+    pub fn each_kept_role(&self) -> impl Iterator<Item = Result<KeptRoleKey, StateError>> {
+        read::rows::<KeptRoleKey>(self.state(), &[], Direction::Forward).map(|row| Ok(row?.0))
     }
 
     /// Returns the account of a person, if there is one.

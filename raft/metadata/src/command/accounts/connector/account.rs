@@ -10,7 +10,8 @@ use bytes::Bytes;
 use super::{roles_for, shortened};
 use crate::command::access::rights_revision;
 use crate::command::accounts::{membership, token, user};
-use crate::keys::{MemberKey, TrailingName, UserByLoginKey, UserRolesKey};
+use crate::keys::{KeptRoleKey, MemberKey, TrailingName, UserByLoginKey, UserRolesKey};
+use crate::level::Level;
 use crate::state::accounts::connector::{subject_key, user_of};
 use crate::state::limits;
 use crate::state::people::is_internal;
@@ -53,6 +54,15 @@ pub(super) fn confirm(
     if roles != held {
         let set = SetRoles { user: was.id.clone(), roles, ..SetRoles::default() };
         membership::set_roles(transaction, &set)?;
+    }
+    if transaction.level() >= Level::SIX {
+        for role in &new_link.roles {
+            let row = KeptRoleKey { role: id(role, "role id")?, user: key.user };
+            match person.kept.iter().find(|kept| kept.role == *role) {
+                Some(kept) => transaction.put(&row, kept),
+                None => transaction.delete(&row),
+            }
+        }
     }
     set_link(transaction, &was.id, Some(new_link))?;
     Ok(Done { created, ..Done::default() })
