@@ -1,22 +1,26 @@
 //! Labels the roles that stand for groups.
 //!
-//! Invariants: a group never gives its role the label of another role, and never replaces a label
-//! that an administrator chose.
+//! Invariants: a group never gives its role the twin of another role's label, and never replaces a
+//! label that an administrator chose.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{Actor, ConfirmPerson, PutRole, RoleRecord, identity_command};
 use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::accounts::ConnectorAccounts;
-use super::person::{OutsidePerson, one_line};
+use super::person::OutsidePerson;
+use crate::limits;
+use crate::service::people::names::folded;
+
+/// The ids of the roles with each folded label. A role that is yet to be made has its key instead.
+type LabelHolders = BTreeMap<String, BTreeSet<Bytes>>;
 
 /// The labels of all roles.
 pub(super) struct RoleLabels<'a> {
     accounts: &'a ConnectorAccounts<'a>,
-    /// The id of a role for each label in lowercase.
-    taken: Option<BTreeMap<String, Bytes>>,
+    taken: Option<LabelHolders>,
 }
 
 impl<'a> RoleLabels<'a> {
@@ -28,7 +32,10 @@ impl<'a> RoleLabels<'a> {
     /// Adds the connector's name to labels that are taken. Only a new role uses its label.
     pub(super) fn set_apart(&mut self, statement: &mut ConfirmPerson) -> Result<(), Failure> {
         for role in &mut statement.roles {
-            role.label = self.free_label(&role.label, &role.id)?;
+            let connector = &self.accounts.connector.record.name;
+            if self.accounts.view.group_role(connector, &role.key)?.is_none() {
+                role.label = self.free_label(&role.label, Bytes::from(role.key.clone()))?;
+            }
         }
         Ok(())
     }
@@ -44,7 +51,7 @@ impl<'a> RoleLabels<'a> {
             let Some(was) = accounts.view.group_role(&accounts.connector.record.name, &key)? else {
                 continue;
             };
-            let fits = was.label == wanted.label || was.label == self.apart(&wanted.label);
+            let fits = self.fits(&was.label, &wanted.label);
             let mut is = RoleRecord { connector_group: wanted.full_name, ..was.clone() };
             // No actor is named unless something visible changes.
             let mut actor = Actor::default();
@@ -52,15 +59,12 @@ impl<'a> RoleLabels<'a> {
                 // The role is older than that field.
                 is.connector_label.clone_from(&was.label);
             } else if !fits && was.label == was.connector_label {
-                is.label = self.free_label(&wanted.label, &was.id)?;
+                is.label = self.free_label(&wanted.label, was.id.clone())?;
                 is.connector_label.clone_from(&is.label);
                 actor = accounts.actor();
             }
             if is == was {
                 continue;
-            }
-            if let Some(taken) = &mut self.taken {
-                taken.insert(is.label.to_lowercase(), was.id.clone());
             }
             let changed_at_was = was.changed_at;
             let role = Some(is);
@@ -73,20 +77,48 @@ impl<'a> RoleLabels<'a> {
         Ok(())
     }
 
-    fn free_label(&mut self, name: &str, role: &Bytes) -> Result<String, Failure> {
-        let is_taken = self.taken()?.get(&name.to_lowercase()).is_some_and(|other| other != role);
-        Ok(if is_taken { self.apart(name) } else { name.to_owned() })
+    /// Returns the first label for a group's name that no other role has, and reserves it.
+    fn free_label(&mut self, name: &str, holder: Bytes) -> Result<String, Failure> {
+        let mut label = name.to_owned();
+        let mut number = 0;
+        loop {
+            let holders = self.taken()?.entry(folded(&label)).or_default();
+            if holders.iter().all(|other| *other == holder) {
+                holders.insert(holder);
+                return Ok(label);
+            }
+            number += 1;
+            label = self.apart(name, number);
+        }
     }
 
-    fn apart(&self, name: &str) -> String {
-        one_line(&format!("{name} ({})", self.accounts.connector.record.name))
+    /// Adds the connector's name, and a number from the second such label on. No two are equal.
+    fn apart(&self, name: &str, number: u32) -> String {
+        let number = if number > 1 { format!(" {number}") } else { String::new() };
+        let connector = &self.accounts.connector.record.name;
+        let start = format!("{name} ({connector}");
+        let room = limits::NAME_BYTES - number.len() - 1;
+        format!("{}{number})", &start[..start.floor_char_boundary(room)])
     }
 
-    fn taken(&mut self) -> Result<&BTreeMap<String, Bytes>, Failure> {
+    /// Returns true if a label is one that [`Self::free_label`] may have made of a name.
+    fn fits(&self, label: &str, name: &str) -> bool {
+        let number = label.rsplit(' ').next().and_then(|it| it.strip_suffix(')')?.parse().ok());
+        label == name
+            || label == self.apart(name, 1)
+            || label == self.apart(name, number.unwrap_or(1))
+    }
+
+    fn taken(&mut self) -> Result<&mut LabelHolders, Failure> {
         if self.taken.is_none() {
-            let roles = self.accounts.view.each_role().collect::<Result<Vec<_>, _>>()?;
-            let roles = roles.into_iter().filter(|role| !role.is_team);
-            self.taken = Some(roles.map(|role| (role.label.to_lowercase(), role.id)).collect());
+            let mut taken = LabelHolders::new();
+            for role in self.accounts.view.each_role() {
+                let role = role?;
+                if !role.is_team {
+                    taken.entry(folded(&role.label)).or_default().insert(role.id);
+                }
+            }
+            self.taken = Some(taken);
         }
         Ok(self.taken.get_or_insert_default())
     }

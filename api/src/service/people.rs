@@ -10,6 +10,7 @@ pub(crate) mod groups;
 pub(crate) mod help_desk;
 pub mod identity;
 pub(crate) mod import;
+pub(crate) mod names;
 mod newcomers;
 pub(crate) mod outsiders;
 mod policies;

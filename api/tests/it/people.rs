@@ -4,6 +4,7 @@ mod accounts;
 mod names;
 mod privacy;
 mod teams;
+mod twins;
 mod user_summary;
 
 use std::collections::BTreeSet;

@@ -9,6 +9,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::RecordId;
 use skep_ports::error_code::Failure;
 
+use super::names::{self, GroupPlace};
 use super::{Viewer, change, check_label, malformed};
 use crate::app::Caller;
 use crate::service::id_bytes;
@@ -24,6 +25,7 @@ pub(crate) struct GroupForm {
     pub name: String,
     pub label: Option<String>,
     pub keep_apart: Option<bool>,
+    pub sees_everybody: Option<bool>,
     pub policies: Option<Vec<ResourcePolicy>>,
     /// Refuses the request if the group exists.
     pub create_only: bool,
@@ -54,9 +56,14 @@ pub(crate) async fn save(
         if parent_of(&group) != parent || new_id == ROOT_GROUP {
             return Err(malformed("a user group cannot move, and the root group cannot change"));
         }
+        if group.name != form.name {
+            let place = GroupPlace { parent, own: record_id(&group.id) };
+            names::check_group(&viewer.view, &form.name, place)?;
+        }
         group.name.clone_from(&form.name);
         group.label = form.label.clone().unwrap_or(group.label);
         group.keep_apart = form.keep_apart.unwrap_or(group.keep_apart);
+        group.sees_everybody = form.sees_everybody.unwrap_or(group.sees_everybody);
         check_label(&group.label, "displayName")?;
         viewer.set_policies(&Visibility::of_group(&group), policies, &mut group.policies)?;
         let put = PutUserGroup { changed_at_was: group.changed_at, group: Some(group) };

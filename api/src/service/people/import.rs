@@ -12,6 +12,7 @@ use unicode_normalization::UnicodeNormalization;
 
 use super::attributes::{DISPLAY_NAME, EMAIL};
 use super::identity::record_id;
+use super::names::{folded, folded_new};
 use super::users::{self, UserForm};
 use super::{Viewer, malformed};
 use crate::app::Caller;
@@ -109,21 +110,25 @@ pub(crate) fn check(
     Ok(PeopleImport { header_line, skipped_columns, people, missing_groups })
 }
 
-/// Returns the paths of all groups, by their lower case.
-fn group_spellings(viewer: &Viewer) -> Result<BTreeMap<String, String>, Failure> {
+/// Returns the paths of all groups, by their folded form.
+fn group_spellings(viewer: &Viewer) -> Result<BTreeMap<Vec<String>, String>, Failure> {
     let mut spellings = BTreeMap::new();
     for group in viewer.view.user_groups()? {
         let path = viewer.view.group_path(record_id(&group.id))?;
-        spellings.insert(path.to_lowercase(), path);
+        spellings.insert(folded_path(&path), path);
     }
     Ok(spellings)
+}
+
+fn folded_path(path: &str) -> Vec<String> {
+    path.split('/').map(folded).collect()
 }
 
 /// Returns the groups that are missing on the way to a person's group, and notes their spellings.
 fn groups_to_create(
     viewer: &Viewer,
     form: &UserForm,
-    spellings: &mut BTreeMap<String, String>,
+    spellings: &mut BTreeMap<Vec<String>, String>,
 ) -> Result<Vec<String>, Failure> {
     let mut missing = Vec::new();
     let mut path = String::new();
@@ -135,8 +140,9 @@ fn groups_to_create(
         path.extend(["/", name]);
         if viewer.view.user_group_at(&path)?.is_none() {
             check_name(name)?;
+            folded_new(name)?;
             // A group gives rights, so the similar one is not chosen on a guess.
-            let known = spellings.entry(path.to_lowercase()).or_insert_with(|| path.clone());
+            let known = spellings.entry(folded_path(&path)).or_insert_with(|| path.clone());
             if *known != path {
                 return Err(malformed(format!(
                     "the group {path} is also spelled {known}; use one spelling"

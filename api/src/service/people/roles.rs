@@ -4,19 +4,19 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use skep_metadata::state::limits::USERS_NAMED_MAX;
-use skep_metadata::state::people::{RoleHolder, group_of, is_internal};
+use skep_metadata::state::people::{ROOT_GROUP, RoleHolder, group_of, is_internal};
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility, namespace_denies};
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::state::saved_form::SavedForm;
 use skep_metadata::wire::meta::v1::identity_command::What;
 use skep_metadata::wire::meta::v1::{
-    DeleteRole, Duty, PutRole, ResourcePolicy, RoleRecord, SetMembers, SetRoles, UserProfile,
-    UserRecord,
+    DeleteRole, Duty, PutRole, PutUserGroup, ResourcePolicy, RoleRecord, SetMembers, SetRoles,
+    UserGroupRecord, UserProfile, UserRecord,
 };
 use skep_placement::ids::RecordId;
 use skep_ports::error_code::{ErrorCode, Failure};
 
-use super::{Viewer, change, check_label, forbidden, malformed, require};
+use super::{Viewer, change, check_label, forbidden, malformed, names, require};
 use crate::app::Caller;
 use crate::service::id_bytes;
 use crate::service::people::identity::{check_meant, record_id};
@@ -33,6 +33,7 @@ pub(crate) struct RoleForm {
     pub duties: Option<BTreeSet<Duty>>,
     pub force_override: Option<bool>,
     pub keep_apart: Option<bool>,
+    pub sees_everybody: Option<bool>,
     pub policies: Option<Vec<ResourcePolicy>>,
 }
 
@@ -52,6 +53,9 @@ pub(crate) async fn save(caller: &Caller, form: &RoleForm) -> Result<Viewer, Fai
 fn plan(viewer: &Viewer, form: &RoleForm, now_micros: u64) -> Result<Option<What>, Failure> {
     let was = match viewer.holder(form.id)? {
         Some(RoleHolder::Role(role)) => role,
+        Some(RoleHolder::Group(root)) if form.id == ROOT_GROUP && form.sees_everybody.is_some() => {
+            return plan_root(viewer, form, root);
+        }
         // The system group refuses the id if anything else has it.
         _ => blank(viewer, form)?,
     };
@@ -74,10 +78,15 @@ fn plan(viewer: &Viewer, form: &RoleForm, now_micros: u64) -> Result<Option<What
     }
     role.keep_apart = form.keep_apart.unwrap_or(role.keep_apart);
     require(role.keep_apart == was.keep_apart || viewer.is_admin(), "KeepApart")?;
+    role.sees_everybody = form.sees_everybody.unwrap_or(role.sees_everybody);
+    require(role.sees_everybody == was.sees_everybody || viewer.is_admin(), "SeesEverybody")?;
     require(role.label == was.label || viewer.is_admin() || edits_team(viewer, &was), "Label")?;
     check_label(&role.label, "Label")?;
     if role.label.trim().is_empty() {
         return Err(malformed("Label: send a name"));
+    }
+    if role.label != was.label && !role.is_team {
+        names::check_role(&viewer.view, &role.label, form.id)?;
     }
     let policies = form.policies.as_ref().filter(|rows| was.changed_at != 0 || !rows.is_empty());
     viewer.set_policies(&rules, policies, &mut role.policies)?;
@@ -86,6 +95,30 @@ fn plan(viewer: &Viewer, form: &RoleForm, now_micros: u64) -> Result<Option<What
     let is_changed = role != was;
     let put = PutRole { role: Some(role), changed_at_was: was.changed_at };
     Ok(is_changed.then_some(What::PutRole(put)))
+}
+
+/// Plans the only change that the root group takes.
+fn plan_root(
+    viewer: &Viewer,
+    form: &RoleForm,
+    was: UserGroupRecord,
+) -> Result<Option<What>, Failure> {
+    viewer.require_admin("SeesEverybody")?;
+    let mut policies = Vec::new();
+    viewer.set_policies(&Visibility::of_group(&was), form.policies.as_ref(), &mut policies)?;
+    if form.label.as_ref().is_some_and(|label| *label != was.label)
+        || [form.is_team, form.force_override, form.keep_apart].contains(&Some(true))
+        || form.auto_applies.as_ref().is_some_and(|profiles| !profiles.is_empty())
+        || form.duties.as_ref().is_some_and(|duties| !duties.is_empty())
+        || !policies.is_empty()
+    {
+        return Err(malformed("only SeesEverybody of the root group can change; send it alone"));
+    }
+    let sees_everybody = form.sees_everybody.unwrap_or(was.sees_everybody);
+    let is_changed = sees_everybody != was.sees_everybody;
+    // The name is only for the audit log.
+    let group = Some(UserGroupRecord { name: "/".to_owned(), sees_everybody, ..was });
+    Ok(is_changed.then_some(What::PutUserGroup(PutUserGroup { group, changed_at_was: 0 })))
 }
 
 fn blank(viewer: &Viewer, form: &RoleForm) -> Result<RoleRecord, Failure> {

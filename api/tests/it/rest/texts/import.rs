@@ -74,6 +74,7 @@ async fn each_fault_is_named() {
         ("login,name\njm,J\u{81}rgen", "unreadable characters"),
         ("login,name\nrk,Ren‚", "unreadable characters"),
         ("login,group\na,Sales\nb,sales/North", "also spelled /Sales"),
+        ("login,group\na,Straße/Süd\nb,Straße / ＳÜD", "also spelled /Straße/Süd"),
         ("login,group\nrb,#N/A", "the error #N/A"),
         ("login,name\nlogin,first", "like a note"),
         ("login\n---", "like a note"),
