@@ -245,6 +245,9 @@ kinds! {
 
     // Outside servers
     ConnectorFailing connector_failing(name, why) Fault "the connector {name} has a problem: {why}";
+    RoleKept role_kept(role, logins) Fault "the role {role} stays with {logins}, because it \
+        restricts them and their connector no longer shows its group: if that group was renamed, \
+        copy the role's rules to the new one, and then confirm with `skep role remove`";
     SignInFailed sign_in_failed(name, error) Fault
         "a sign-in through the connector {name} failed: {error}";
     MailWaiting mail_waiting(error) Fault "mail is waiting to be sent: {error}";

@@ -46,7 +46,12 @@ impl ConnectorAccounts<'_> {
             }
             return Err(no_access());
         }
-        if self.connector.holds_back_leavers() || person.may_lack_groups {
+        if person.withheld.is_some() && !statement.is_enabled() {
+            let why = "the directory does not show whether your account is open; an administrator \
+                       must let the service account read all properties of users";
+            return Err(Failure::new(ErrorCode::Forbidden, why));
+        }
+        if self.connector.holds_back_leavers() {
             statement.keep_restrictions(self, &self.view.group_role_keys(name)?)?;
         }
         let mut labels = RoleLabels::of(self);

@@ -41,6 +41,11 @@ pub(super) enum ConnectorError {
     Directory(#[source] Box<ldap3::LdapError>),
     #[error("the entry {dn} has no readable {attribute}")]
     MissingAttribute { dn: String, attribute: String },
+    #[error(
+        "the service account cannot read {0} of most users, so leavers cannot be recognised; let \
+         it read all properties of users, as the group Pre-Windows 2000 Compatible Access may"
+    )]
+    Withheld(&'static str),
     #[error("{url} answered with the status {status}, and not as an OpenID provider does")]
     Malformed { url: String, status: u16 },
     #[error("the provider calls itself {0}; the address must be that issuer")]

@@ -10,6 +10,7 @@ mod entry;
 mod groups;
 mod message;
 pub(super) mod schema;
+pub(super) mod withheld;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -221,10 +222,15 @@ impl LdapDirectory {
         }
         let memberships = groups::Memberships::read(self, users).await?;
         let mut people = Vec::new();
-        for user in users {
+        for (user, withheld) in users.iter().zip(self.withheld(users).await?) {
             let groups = memberships.of(&user.dn);
+            // The mistake that hides a person's state may hide their groups too.
+            let may_lack_groups = withheld.is_some()
+                || memberships.are_hidden_above(&user.dn, &groups)
+                || (self.schema.is_windows && user.primary_group().is_none());
             self.keep(groups.iter().map(groups::size_bytes).sum())?;
-            people.push(OutsidePerson { groups, ..self.schema.person(user, now_micros) });
+            let person = self.schema.person(user, now_micros);
+            people.push(OutsidePerson { withheld, groups, may_lack_groups, ..person });
             tokio::task::coop::consume_budget().await;
         }
         Ok(people)

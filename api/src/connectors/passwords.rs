@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep};
 
 use super::accounts::ConnectorAccounts;
 use super::error::ConnectorError;
+use super::ldap::withheld::MEMBER_OF;
 use super::ldap::{LdapDirectory, SoughtName};
 use super::person::OutsidePerson;
 use super::refused::RefusedPasswords;
@@ -194,7 +195,7 @@ impl<'a> DirectorySignIn<'a> {
         };
         let now_micros = self.app.service().now_micros();
         let person = directory.people(std::slice::from_ref(&entry), now_micros).await?.pop();
-        let Some(person) =
+        let Some(mut person) =
             person.filter(|it| self.subject.is_empty() || it.subject == self.subject)
         else {
             return Ok(DirectoryVerdict::Wrong);
@@ -204,6 +205,8 @@ impl<'a> DirectorySignIn<'a> {
         let bind = directory.try_password(&entry, self.password);
         let is_right =
             self.shared().refused.check(&account, self.password, now_micros, bind).await?;
+        // The domain refuses the password of a closed account, but knows nothing of the filter.
+        person.withheld = person.withheld.filter(|attribute| *attribute == MEMBER_OF);
         Ok(if is_right { DirectoryVerdict::Right(person) } else { DirectoryVerdict::Wrong })
     }
 

@@ -17,8 +17,10 @@ pub(super) struct OutsidePerson {
     pub(super) domain: String,
     /// True if the directory marks the account as disabled or expired.
     pub(super) is_locked: bool,
+    /// The attribute that would tell whether the person has left, if the directory withholds it.
+    pub(super) withheld: Option<&'static str>,
     pub(super) groups: Vec<OutsideGroup>,
-    /// True if the provider may have left the groups out, because their scope was not granted.
+    /// True if groups may be missing, because their scope was not granted or they are hidden.
     pub(super) may_lack_groups: bool,
 }
 

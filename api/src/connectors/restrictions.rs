@@ -39,7 +39,15 @@ pub(super) fn has_duty(view: &SystemView, role: RecordId) -> Result<bool, StateE
     Ok(view.role(role)?.is_some_and(|role| !role.duties.is_empty()))
 }
 
-/// Returns true if a duty, a grant, a security policy or a namespace allows this role anything.
+/// Returns true if having a role makes any difference.
+pub(super) fn has_rules(view: &SystemView, role: RecordId) -> Result<bool, StateError> {
+    Ok(gives_access(view, role)?
+        || restricts(view, role, &BTreeSet::new())?
+        || view.keeps_apart(role)?)
+}
+
+/// Returns true if a duty, a grant, a security policy or a namespace allows this role anything, or
+/// if it sees everybody.
 pub(super) fn gives_access(view: &SystemView, role: RecordId) -> Result<bool, StateError> {
     let gives = |grant: &GrantRecord| bits::anywhere(grant) != 0 || !grant.policy_group.is_empty();
     let subject = format!("role:{role}");
@@ -47,6 +55,7 @@ pub(super) fn gives_access(view: &SystemView, role: RecordId) -> Result<bool, St
     let mut rows = namespaces.iter().flat_map(|namespace| &namespace.policies);
     Ok(view.grants_of(role)?.iter().any(gives)
         || has_duty(view, role)?
+        || view.role(role)?.is_some_and(|role| role.sees_everybody)
         || Rules::of(view)?.favour_role(role)
         || rows.any(|row| row.allow && row.subject.eq_ignore_ascii_case(&subject)))
 }

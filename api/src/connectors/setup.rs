@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 use super::accounts::{named_account, operation};
 use super::code_flow::{check_site, redirect_uri};
 use super::error::ConnectorError;
-use super::ldap::{DirectoryUse, LdapDirectory, LdapEntry, SoughtName};
+use super::ldap::{DirectoryUse, LdapDirectory, LdapEntry, SoughtName, withheld};
 use super::oidc::OpenIdProvider;
 use super::person::{Membership, OutsidePerson, named_role};
 use super::settings::ConnectorSettings;
@@ -21,7 +21,8 @@ use crate::app::Caller;
 use crate::auth::resealing::CONNECTOR_PURPOSE;
 use crate::limits;
 use crate::service::id_bytes;
-use crate::service::people::identity::by_login;
+use crate::service::people::identity::{by_login, record_id};
+use crate::service::people::names;
 
 /// A connector to save or to test.
 #[derive(Deserialize, ToSchema)]
@@ -75,7 +76,8 @@ impl ConnectorDraft {
             token_days: if self.settings.is_directory() { 0 } else { days },
             ..ConnectorRecord::default()
         };
-        let put = PutConnector { connector: Some(connector), roles: self.named_roles(caller)? };
+        let roles = self.named_roles(caller, name)?;
+        let put = PutConnector { connector: Some(connector), roles };
         change(caller, &was, What::Put(put)).await
     }
 
@@ -123,6 +125,10 @@ impl ConnectorDraft {
         let directory = LdapDirectory::open(settings, secret, DirectoryUse::ReadAll).await?;
         let mut entries = directory.users().await?;
         let users = entries.len();
+        if let Some(attribute) = withheld::of_most(directory.withheld(&entries).await?.into_iter())
+        {
+            return Err(ConnectorError::Withheld(attribute));
+        }
         let login = SoughtName::new(self.login.as_deref().unwrap_or_default());
         if login.folded.is_empty() {
             if let Some(error) = directory.ambiguities().await?.into_iter().next() {
@@ -135,7 +141,7 @@ impl ConnectorDraft {
         }
         let people = directory.people(&entries, now_micros).await?;
         let sample = people.into_iter().map(|person| SamplePerson {
-            admitted: person.admission(settings) == Membership::Yes,
+            admitted: person.admission(settings) == Membership::Yes && person.withheld.is_none(),
             admin: person.membership(&settings.admin_groups) == Membership::Yes,
             roles: certain_roles(&person, settings),
             groups: person.groups.into_iter().map(|group| group.name).collect(),
@@ -208,15 +214,26 @@ impl ConnectorDraft {
     }
 
     /// Returns the roles that the mappings name, with the ids of those that exist.
-    fn named_roles(&self, caller: &Caller) -> Result<Vec<GroupRole>, Failure> {
+    fn named_roles(&self, caller: &Caller, name: &str) -> Result<Vec<GroupRole>, Failure> {
         let mappings = self.settings.roles.iter().flatten();
         let named: BTreeMap<_, _> = mappings.filter_map(|it| named_role(&it.role)).collect();
         let all = caller.view().each_role().collect::<Result<Vec<_>, _>>()?;
         let mut roles = Vec::new();
+        let mut new = BTreeMap::new();
         for (key, label) in named {
-            let alike: Vec<_> = all.iter().filter(|it| !it.is_team && it.label == label).collect();
+            // A mapping keeps its role, whatever that is called by now.
+            let known = caller.view().group_role(name, &key)?;
+            let alike = all.iter().filter(|it| !it.is_team && it.label == label);
+            let alike: Vec<_> = known.as_ref().map_or_else(|| alike.collect(), |role| vec![role]);
             let id = match alike.as_slice() {
-                [] => id_bytes(caller.service().draw_id()),
+                [] => {
+                    let id = id_bytes(caller.service().draw_id());
+                    names::check_role(caller.view(), &label, record_id(&id))?;
+                    if let Some(twin) = new.insert(names::folded(&label), label.clone()) {
+                        return Err(names::taken_role(&twin));
+                    }
+                    id
+                }
                 [role] => role.id.clone(),
                 _ => {
                     let why = format!("several roles are named {label}; rename one of them");

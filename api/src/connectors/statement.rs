@@ -2,6 +2,8 @@
 //!
 //! Invariant: an ambiguous group name gives nobody anything new, except restrictions.
 
+mod doubt;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -83,6 +85,7 @@ impl Statement {
         };
         statement.add_roles(accounts, person)?;
         statement.add_former_roles(accounts, &roles.former(person))?;
+        statement.keep_doubtful(accounts, person)?;
         Ok(statement)
     }
 
@@ -135,7 +138,13 @@ impl Statement {
     /// Returns true if storing the statement would change only the time of the latest check.
     pub(super) fn is_current(&self, accounts: &ConnectorAccounts<'_>) -> Result<bool, Failure> {
         let Some(user) = &self.user else { return Ok(false) };
-        Ok(accounts.view.is_up_to_date(user, &self.confirm)?)
+        Ok(accounts.view.is_up_to_date(user, &self.confirm)?
+            && self.has_current_marks(accounts, record_id(&user.id))?)
+    }
+
+    /// Returns true if the person has an account that is enabled already.
+    pub(super) fn is_enabled(&self) -> bool {
+        self.user.as_ref().is_some_and(|user| !user.disabled)
     }
 
     /// Refuses a person who cannot have an account. Dropping a surplus role could lift a denial.
@@ -259,12 +268,17 @@ impl Statement {
         if doubtful.is_empty() {
             return Ok(BTreeSet::new());
         }
+        Ok(restricting(accounts.view, &self.certain(accounts)?, doubtful)?)
+    }
+
+    /// Returns the roles of all kinds that the person has once the statement is stored.
+    fn certain(&self, accounts: &ConnectorAccounts<'_>) -> Result<BTreeSet<RecordId>, Failure> {
         let new = UserRecord { id: id_bytes(accounts.service.draw_id()), ..UserRecord::default() };
         let mut user = self.user.clone().unwrap_or(new);
         user.admin = self.confirm.admin.unwrap_or(user.admin);
         let mut certain = &BTreeSet::from_iter(accounts.view.roles_of(&user)?) - &self.given();
         certain.extend(accounts.view.teams_of(record_id(&user.id))?);
         certain.extend(self.stated(accounts)?);
-        Ok(restricting(accounts.view, &certain, doubtful)?)
+        Ok(certain)
     }
 }

@@ -16,6 +16,7 @@ use utoipa::ToSchema;
 
 use self::plan::{Change, SyncPlan};
 use super::accounts::{ConnectorAccounts, is_refusal, suspension_problem};
+use super::error::ConnectorError;
 use super::labels::RoleLabels;
 use super::statement::Statement;
 use super::{Connector, MINUTE_MICROS};
@@ -94,8 +95,10 @@ async fn run(
     let view = service.metadata().system(context.deadline()).await?;
     let connector = Connector::named(&view, name)?;
     let accounts = ConnectorAccounts { service, connector: &connector, view: &view, context };
-    let outcome = match Box::pin(SyncPlan::of(&accounts, options)).await {
-        Ok(plan) => Box::pin(carry_out(plan, &accounts, options)).await,
+    let mut labels = RoleLabels::of(&accounts);
+    let plan = Box::pin(SyncPlan::of(&accounts, &mut labels, options)).await;
+    let outcome = match plan {
+        Ok(plan) => Box::pin(carry_out(plan, &accounts, labels, options)).await,
         Err(failure) => Err(failure),
     };
     if !options.dry_run {
@@ -111,6 +114,7 @@ async fn run(
 async fn carry_out(
     plan: SyncPlan,
     accounts: &ConnectorAccounts<'_>,
+    mut labels: RoleLabels<'_>,
     options: ConnectorSyncOptions,
 ) -> Result<ConnectorSyncReport, Failure> {
     let mut report = ConnectorSyncReport {
@@ -136,7 +140,7 @@ async fn carry_out(
         }
     }
     if !options.dry_run {
-        RoleLabels::of(accounts).follow(&plan.people).await?;
+        labels.follow(&plan.people).await?;
     }
     if plan.held_back > 0 {
         let why = format!(
@@ -145,6 +149,9 @@ async fn carry_out(
             plan.held_back
         );
         return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    if let Some(attribute) = plan.withheld {
+        return Err(ConnectorError::Withheld(attribute).in_full());
     }
     report.problems.extend(plan.skipped);
     Ok(report)

@@ -1,15 +1,16 @@
 // Sign-in through Samba as a domain controller, and Keycloak. Each test builds on the one before.
+import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import type { Page } from '@playwright/test';
 import type { Schema } from '../src/core/schema';
-import { Cluster } from './support/cluster';
+import { binary, Cluster } from './support/cluster';
 import { accountOf, connector, davStatus, sparePort } from './support/connectors';
 import { expect, signIn, test } from './support/fixture';
 import { inspect } from './support/inspect';
 import { hasMaven, startKeycloak } from './support/keycloak';
 import { useOwnCluster } from './support/own-cluster';
 import { startProvider, SECRET } from './support/provider';
-import { hasSamba, PASSWORD, READER, Samba, USERS } from './support/samba';
+import { hasSamba, PASSWORD, READER, READERS, Samba, USERS } from './support/samba';
 
 let samba: Samba;
 
@@ -58,6 +59,53 @@ test('the people of a domain sign in with their passwords @long', async ({ admin
   samba.tool('domain', 'passwordsettings', 'set', '--account-lockout-threshold=3');
   for (let round = 0; round < 4; round++) expect(await davStatus('bob', 'an old one')).toBe(401);
   expect(attributeOf('bob', 'badPwdCount')).toBe('1');
+});
+
+/** Returns the warnings of `skep status`. */
+const status = () =>
+  spawnSync(binary(), ['status', '--config', new Cluster().nodes[0].config], { encoding: 'utf8' })
+    .stderr;
+
+test('a hardened domain enables nobody, and names the missing right @long', async ({ admin }) => {
+  for (const login of ['cy', 'dee']) samba.tool('user', 'add', login, PASSWORD);
+  samba.tool('group', 'addmembers', 'Staff', 'cy,dee');
+  await connector('sync', 'office');
+  samba.tool('user', 'disable', 'cy');
+  expect(await connector('sync', 'office')).toContain('1 disabled: cy');
+
+  samba.harden();
+  samba.tool('user', 'setexpiry', 'dee', '--days=-1');
+  for (const verb of ['test', 'sync'])
+    expect(await connector(verb, 'office')).toMatch(/^failed: .*userAccountControl of most/s);
+  expect(status()).toContain(READERS);
+  expect((await accountOf(admin, 'cy')).disabled).toBe(true);
+  expect((await accountOf(admin, 'dee')).disabled).toBe(false);
+  expect([await davStatus('cy', PASSWORD), await davStatus('ana', PASSWORD)]).toEqual([401, 207]);
+
+  samba.tool('group', 'addmembers', READERS, 'reader');
+  expect(await connector('sync', 'office')).toContain('1 disabled: dee');
+  expect(status()).not.toContain(READERS);
+});
+
+test('a group that hides its members keeps restricting them @long', async ({ admin }) => {
+  samba.tool('group', 'add', 'Temps');
+  samba.tool('group', 'addmembers', 'Temps', 'bob');
+  await connector('sync', 'office');
+  const bob = (await admin.call('GET', '/a/user/bob')) as Schema<'idmUser'>;
+  const temps = bob.Roles!.find(({ Label }) => Label === 'Temps')!;
+  await admin.call('PUT', `/a/role/${temps.Uuid}`, { KeepApart: true });
+
+  const member = 'bf9679c0-0de6-11d0-a285-00aa003049e2';
+  const denial = `(OD;;RP;${member};;${attributeOf('reader', 'objectSid')})`;
+  samba.tool('dsacl', 'set', `--objectdn=CN=Temps,${USERS}`, `--sddl=${denial}`);
+  await connector('sync', 'office');
+  expect((await accountOf(admin, 'bob')).roles).toContain('Temps');
+  expect(status()).toContain('the role Temps stays with bob,');
+
+  await admin.call('PATCH', `/a/skep/team/${temps.Uuid}/members`, { Remove: ['bob'] });
+  expect(status()).not.toContain('the role Temps');
+  await connector('sync', 'office');
+  expect((await accountOf(admin, 'bob')).roles).not.toContain('Temps');
 });
 
 test('a provider names an entry by its SID or its principal name @long', async ({ page }) => {

@@ -17,6 +17,11 @@ use crate::limits::{DIRECTORY_ENTRIES, DIRECTORY_REQUESTS};
 pub(super) struct Memberships {
     groups: BTreeMap<String, OutsideGroup>,
     parents: BTreeMap<String, Vec<String>>,
+    /// The groups that a member names but that the search did not find. The value is true if such a
+    /// group hides its members, and false if it merely does not count.
+    unfound: BTreeMap<String, bool>,
+    /// The members of the groups that hide them.
+    in_hidden_group: BTreeSet<String>,
 }
 
 impl Memberships {
@@ -47,6 +52,40 @@ impl Memberships {
         seen.into_iter().filter_map(|dn| self.groups.get(dn).cloned()).collect()
     }
 
+    /// Returns true if a user, or one of their groups, is in a group that hides its members.
+    pub(super) fn are_hidden_above(&self, user: &str, groups: &[OutsideGroup]) -> bool {
+        self.in_hidden_group.contains(user)
+            || groups.iter().any(|group| self.in_hidden_group.contains(&group.full_name))
+    }
+
+    /// Compares the groups that were found for a member with those that its own entry names.
+    async fn note_hidden(
+        &mut self,
+        directory: &LdapDirectory,
+        member: &LdapEntry,
+        found: &[LdapEntry],
+    ) -> Result<(), ConnectorError> {
+        let mut named = directory.schema.groups_named_by(member);
+        named.retain(|dn| !found.iter().any(|group| group.dn.eq_ignore_ascii_case(dn)));
+        let mut new = named.clone();
+        new.retain(|dn| !self.unfound.contains_key(*dn));
+        for batch in new.chunks(DIRECTORY_REQUESTS) {
+            let mut checks = Vec::new();
+            for dn in batch {
+                directory.keep(size_of::<String>() + dn.len())?;
+                checks.push(directory.hides(dn, member));
+            }
+            let answers = try_join_all(checks).await?;
+            for (dn, hides) in batch.iter().zip(answers) {
+                self.unfound.insert((*dn).to_owned(), hides);
+            }
+        }
+        if named.iter().any(|dn| self.unfound.get(*dn) == Some(&true)) {
+            self.in_hidden_group.insert(member.dn.clone());
+        }
+        Ok(())
+    }
+
     /// Notes the direct groups of these members, and returns those that were not known before.
     async fn add_parents(
         &mut self,
@@ -62,6 +101,7 @@ impl Memberships {
             }
             let answers = try_join_all(searches).await?;
             for (member, groups) in batch.iter().zip(answers) {
+                self.note_hidden(directory, member, &groups).await?;
                 for group in groups {
                     directory.keep(size_of::<String>() + group.dn.len())?;
                     self.parents.entry(member.dn.clone()).or_default().push(group.dn.clone());

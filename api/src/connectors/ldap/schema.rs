@@ -5,6 +5,7 @@ use ldap3::ldap_escape;
 
 use super::SoughtName;
 use super::entry::{LdapEntry, PASSWORD_CHANGES, STATE_ATTRIBUTES};
+use super::withheld::MEMBER_OF;
 use crate::connectors::error::ConnectorError;
 use crate::connectors::person::{OutsideGroup, OutsidePerson};
 use crate::connectors::settings::{ConnectorKind, ConnectorSettings, or_default};
@@ -25,7 +26,7 @@ pub(in crate::connectors) struct DirectorySchema {
     pub(in crate::connectors) group_filter: String,
     pub(super) uses_groups: bool,
     pub(super) short_group_names: Vec<String>,
-    is_windows: bool,
+    pub(super) is_windows: bool,
     user_filter: String,
     pub(super) id: String,
     login: String,
@@ -113,13 +114,28 @@ impl DirectorySchema {
         let chosen = [&self.id, &self.login, &self.name, &self.email].map(String::as_str);
         let all = chosen.into_iter().chain(["cn", "uid", PRINCIPAL_NAME]).chain(STATE_ATTRIBUTES);
         let mut names: Vec<_> = all.chain(PASSWORD_CHANGES).map(str::to_owned).collect();
+        names.extend((self.is_windows || self.filters_by_group()).then(|| MEMBER_OF.to_owned()));
         names.sort();
         names.dedup();
         names
     }
 
     pub(super) fn group_attributes(&self) -> Vec<String> {
-        vec![self.id.clone(), "cn".to_owned()]
+        let names = [self.id.as_str(), "cn"].into_iter();
+        names.chain(self.is_windows.then_some(MEMBER_OF)).map(str::to_owned).collect()
+    }
+
+    /// Returns true if the filter for users tests their groups.
+    pub(super) fn filters_by_group(&self) -> bool {
+        self.user_filter.to_ascii_lowercase().contains("(memberof")
+    }
+
+    /// Returns the groups below the base that an entry of a domain names as its own.
+    pub(super) fn groups_named_by<'a>(&self, member: &'a LdapEntry) -> Vec<&'a str> {
+        let plain = |dn: &str| dn.trim().to_lowercase().replace(", ", ",");
+        let base = plain(&self.group_base);
+        let named = member.values(MEMBER_OF).iter().filter_map(|dn| str::from_utf8(dn).ok());
+        named.filter(|dn| self.is_windows && plain(dn).ends_with(&base)).collect()
     }
 
     pub(super) fn missing_id(&self, entry: &LdapEntry) -> Option<ConnectorError> {

@@ -110,6 +110,7 @@ pub(super) fn person(
         is_locked: false,
         groups: groups_in(claim(claims, groups)),
         may_lack_groups: false,
+        withheld: None,
     })
 }
 

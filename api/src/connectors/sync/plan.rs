@@ -1,7 +1,10 @@
 //! Reads a directory, and works out how its accounts must change.
 //!
-//! Invariant: if unusually many people are missing, only they are held back. Everybody else is
-//! updated, but keeps the roles that restrict them, because the same mistake may hide their groups.
+//! Invariants:
+//! - If unusually many people are missing, only they are held back. Everybody else is updated, but
+//!   keeps the roles that restrict them, because the same mistake may hide their groups.
+//! - Nobody is enabled whose state the directory withholds. If that is true of most people, nobody
+//!   is enabled at all, nor suspended for it, but certain leavers are still disabled.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +19,7 @@ use crate::auth::time_bounds::DAY_MICROS;
 use crate::connectors::accounts::{ConnectorAccounts, suspension_problem};
 use crate::connectors::error::ConnectorError;
 use crate::connectors::labels::RoleLabels;
-use crate::connectors::ldap::{DirectoryUse, LdapDirectory};
+use crate::connectors::ldap::{DirectoryUse, LdapDirectory, withheld};
 use crate::connectors::person::{Membership, OutsidePerson, one_line};
 use crate::connectors::recreated::RolesByGroup;
 use crate::connectors::statement::Statement;
@@ -47,11 +50,14 @@ pub(super) struct SyncPlan {
     pub(super) needs_force: bool,
     /// The number of leavers who are not among the changes, because they need `force`.
     pub(super) held_back: usize,
+    /// The attribute that the directory withholds of most people.
+    pub(super) withheld: Option<&'static str>,
 }
 
 impl SyncPlan {
     pub(super) async fn of(
         accounts: &ConnectorAccounts<'_>,
+        labels: &mut RoleLabels<'_>,
         options: ConnectorSyncOptions,
     ) -> Result<Self, Failure> {
         let settings = &accounts.connector.settings;
@@ -70,7 +76,8 @@ impl SyncPlan {
             .inspect_err(|_| OutsideServer::Directory.count_failure())
             .map_err(ConnectorError::in_full)?;
         let problems = ambiguities.iter().map(ToString::to_string).collect();
-        let mut plan = Self { problems, ..Self::default() };
+        let withheld = withheld::of_most(people.iter().map(|person| person.withheld));
+        let mut plan = Self { problems, withheld, ..Self::default() };
         let mut missing = unrevoked_users(accounts)?;
         let known = missing.len();
         let roles = RolesByGroup::of(accounts)?;
@@ -87,7 +94,6 @@ impl SyncPlan {
         } else {
             plan.changes.extend(missing.into_values().map(Box::new).map(Change::Disable));
         }
-        let mut labels = RoleLabels::of(accounts);
         for change in &mut plan.changes {
             if let Change::Store(statement) = change {
                 labels.set_apart(&mut statement.confirm)?;
@@ -141,7 +147,21 @@ impl SyncPlan {
             return Ok(());
         }
         let is_new = statement.user.is_none();
+        if let Some(attribute) = person.withheld.filter(|_| self.withheld.is_none()) {
+            let why = format!(
+                "the service account cannot read {attribute} of this person, so let it read all \
+                 properties of users"
+            );
+            if let Some(user) = unrevoked {
+                let problem = suspension_problem(&user, &why);
+                self.changes.push(Change::Suspend(Box::new(user), problem));
+            } else if is_new {
+                self.skipped.push(format!("{}: {why}", statement.login()));
+            }
+            return Ok(());
+        }
         if statement.admission != Membership::Yes
+            || (self.withheld.is_some() && !statement.is_enabled())
             || (is_new && settings.create_at_sign_in)
             || statement.is_current(accounts)?
         {

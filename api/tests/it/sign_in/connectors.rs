@@ -2,6 +2,8 @@
 
 mod code_flow;
 mod directory;
+mod hardened;
+mod kept_roles;
 mod matching;
 mod provider;
 mod slapd;
@@ -9,6 +11,7 @@ mod slapd;
 use serde_json::{Value, json};
 
 use super::{basic_works, is_accepted};
+use crate::access::COMMON;
 use crate::harness::{Node, PASSWORD};
 use crate::people_fixtures::text_of;
 
@@ -66,6 +69,35 @@ async fn account_of(node: &Node, login: &str) -> Account {
         is_admin: user["Attributes"]["profile"] == "admin",
         is_disabled: user["Attributes"]["locks"].is_string(),
     }
+}
+
+async fn role_id(node: &Node, label: &str) -> String {
+    let found = call(node, "POST", "/a/role", json!({})).await;
+    let roles = found["Roles"].as_array().expect("a list");
+    text_of(&roles.iter().find(|role| role["Label"] == label).expect("the role exists")["Uuid"])
+}
+
+/// Adds a row for the common files, or for the entry with this id.
+async fn set_right(node: &Node, label: &str, action: &str, entry: &str) {
+    let row = json!({
+        "RoleID": role_id(node, label).await, "Action": {"Name": action, "Value": "1"},
+        "WorkspaceID": COMMON, "NodeID": entry,
+    });
+    call(node, "PUT", "/a/acl", row).await;
+}
+
+/// Returns the login and the label of each role that the status lists as kept.
+fn kept_roles(node: &Node) -> Vec<String> {
+    let view = node.metadata.system_stale();
+    let mut kept = Vec::new();
+    for key in view.each_kept_role() {
+        let key = key.expect("a row");
+        let user = view.user(key.user).expect("a read").expect("the user exists");
+        let role = view.role(key.role).expect("a read").expect("the role exists");
+        kept.push(format!("{} {}", user.login, role.label));
+    }
+    kept.sort();
+    kept
 }
 
 async fn token_of(node: &Node, login: &str) -> String {

@@ -10,6 +10,7 @@ import { startServer } from './server';
 const SAMBA = '/usr/sbin/samba';
 export const USERS = 'CN=Users,DC=skep,DC=test';
 export const READER = 'reader@skep.test';
+export const READERS = 'Pre-Windows 2000 Compatible Access';
 export const PASSWORD = 'Secret-of-the-domain-1';
 export const hasSamba =
   process.getuid?.() === 0 &&
@@ -52,6 +53,12 @@ export class Samba {
   tool(...words: string[]) {
     const target = ['-s', this.#configuration, '-H', `${this.folder}/private/sam.ldb`];
     return execFileSync('samba-tool', [...words, ...target], { encoding: 'utf8', stdio: 'pipe' });
+  }
+
+  /** Takes from ordinary accounts the right to read all properties, as hardening guides advise. */
+  harden() {
+    const everybody = 'CN=S-1-5-11,CN=ForeignSecurityPrincipals,DC=skep,DC=test';
+    this.tool('group', 'removemembers', READERS, `--member-dn=${everybody}`);
   }
 
   #provision() {

@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::provider::{Provider, parameter};
-use super::{Account, account_of, call};
-use crate::access::COMMON;
+use super::{Account, account_of, call, set_right};
 use crate::harness::{Node, TestResponse};
+use crate::people_fixtures::text_of;
 use crate::sign_in::{between, browse};
 
 const START: &str = "/login/with/sso";
@@ -82,16 +82,14 @@ async fn a_sign_in_without_the_scope_for_groups_lifts_no_denial() {
     let node = &provider.node;
     provider.configure(json!({})).await;
     assert_eq!(provider.sign_in(json!({"groups": ["interns", "staff"]})).await, 200);
-    let roles = call(node, "POST", "/a/role", json!({})).await;
-    let role = roles["Roles"].as_array().unwrap().iter().find(|it| it["Label"] == "interns");
     assert_eq!(node.dav("MKCOL", "/dav/common-files/hr", &[], "").await.status, 201);
     let folder = call(node, "GET", "/a/tree/stat/common-files/hr", Value::Null).await;
-    let denial = json!({
-        "RoleID": role.unwrap()["Uuid"], "Action": {"Name": "deny", "Value": "1"},
-        "WorkspaceID": COMMON, "NodeID": folder["Node"]["Uuid"],
-    });
-    call(node, "PUT", "/a/acl", denial).await;
+    set_right(node, "interns", "deny", &text_of(&folder["Node"]["Uuid"])).await;
     let mut browser = Browser { node, cookies: Vec::new() };
+    // A role that also gives access stays for no other reason here.
+    set_right(node, "interns", "read", "").await;
+    set_right(node, "staff", "read", "").await;
+    set_right(node, "staff", "write", "").await;
     for (claims, role) in [(json!({}), "interns"), (json!({"groups": ["staff"]}), "staff")] {
         let begun = browser.open(START).await;
         let again = browser.refuse_scope(&begun).await;

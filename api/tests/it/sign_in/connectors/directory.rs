@@ -6,8 +6,9 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use super::slapd::{BASE, PASSWORD, Slapd, dn};
-use super::{Account, CONNECTOR, account_of, call, merged, problem_of, token_of};
-use crate::access::COMMON;
+use super::{
+    Account, CONNECTOR, account_of, call, merged, problem_of, role_id, set_right, token_of,
+};
 use crate::harness::Node;
 use crate::people_fixtures::{Person, column, text_of};
 use crate::sign_in::{browse, is_accepted};
@@ -70,21 +71,6 @@ impl Office {
     async fn account(&self, login: &str) -> Account {
         account_of(&self.node, login).await
     }
-
-    async fn role_id(&self, label: &str) -> String {
-        let found = call(&self.node, "POST", "/a/role", json!({})).await;
-        let roles = found["Roles"].as_array().expect("a list");
-        text_of(&roles.iter().find(|role| role["Label"] == label).expect("the role exists")["Uuid"])
-    }
-
-    /// Adds a row for the common files, or for the entry with this id.
-    async fn set_right(&self, label: &str, action: &str, entry: &str) {
-        let row = json!({
-            "RoleID": self.role_id(label).await, "Action": {"Name": action, "Value": "1"},
-            "WorkspaceID": COMMON, "NodeID": entry,
-        });
-        call(&self.node, "PUT", "/a/acl", row).await;
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -126,7 +112,7 @@ async fn every_refused_update_suspends_only_its_own_account() {
     let id = text_of(&call(node, "GET", "/a/user/bob", Value::Null).await["Uuid"]);
     let bob = Person { id, login: "bob".to_owned(), ..node.admin().await };
     let own = node.role(json!({"Label": "own"})).await;
-    node.set_roles(&bob, &[&own, &office.role_id("staff").await]).await;
+    node.set_roles(&bob, &[&own, &role_id(node, "staff").await]).await;
     for number in 0..63 {
         directory.add_group(&format!("list-{number}"), &["bob", "fay"]).await;
     }
@@ -162,10 +148,10 @@ async fn the_guard_holds_back_only_leavers_and_restrictions() {
     assert_eq!(node.dav("MKCOL", "/dav/common-files/hr", &[], "").await.status, 201);
     let folder = call(node, "GET", "/a/tree/stat/common-files/hr", Value::Null).await;
     let folder = text_of(&folder["Node"]["Uuid"]);
-    office.set_right("interns", "deny", &folder).await;
-    office.set_right("readers", "read", &folder).await;
-    office.set_right("finance", "read", "").await;
-    office.set_right("finance", "write", "").await;
+    set_right(node, "interns", "deny", &folder).await;
+    set_right(node, "readers", "read", &folder).await;
+    set_right(node, "finance", "read", "").await;
+    set_right(node, "finance", "write", "").await;
     let token = token_of(node, "dee").await;
     for login in ["dee", "eve", "fay"] {
         directory.delete(login).await;
@@ -262,11 +248,11 @@ async fn a_group_keeps_its_duty_through_a_sync_and_a_namesake_gets_none() {
     let Office { node, directory } = &office;
     directory.add_group("checks", &["bob"]).await;
     office.sync().await;
-    let role = format!("/a/role/{}", office.role_id("Audit").await);
+    let role = format!("/a/role/{}", role_id(node, "Audit").await);
     call(node, "PUT", &role, json!({"Duties": ["auditor"]})).await;
     assert_eq!(node.dav("MKCOL", "/dav/common-files/hr", &[], "").await.status, 201);
     let folder = call(node, "GET", "/a/tree/stat/common-files/hr", Value::Null).await;
-    office.set_right("Audit", "deny", &text_of(&folder["Node"]["Uuid"])).await;
+    set_right(node, "Audit", "deny", &text_of(&folder["Node"]["Uuid"])).await;
     directory.add(&format!("ou=lists,{BASE}"), &[("objectClass", &["organizationalUnit"])]).await;
     directory.add_group("checks,ou=lists", &["cy"]).await;
     let report = office.sync().await;
@@ -337,7 +323,7 @@ async fn a_role_follows_its_group_unless_an_administrator_chose_its_label() {
         directory.add_group(group, &["bob"]).await;
     }
     office.sync().await;
-    let legal = format!("/a/role/{}", office.role_id("legal").await);
+    let legal = format!("/a/role/{}", role_id(node, "legal").await);
     call(node, "PUT", &legal, json!({"Label": "Lawyers"})).await;
     node.role(json!({"Label": "Export"})).await;
     for (old, new) in [("design", "product"), ("legal", "law"), ("sales", "export")] {
@@ -361,7 +347,7 @@ async fn a_group_of_the_directory_stays_kept_apart() {
     let Office { node, directory } = &office;
     directory.add_group("design", &["bob", "cy"]).await;
     office.sync().await;
-    let role = format!("/a/role/{}", office.role_id("design").await);
+    let role = format!("/a/role/{}", role_id(node, "design").await);
     call(node, "PUT", &role, json!({"KeepApart": true})).await;
     directory.rename("design", "product").await;
     office.sync().await;
@@ -398,9 +384,9 @@ async fn a_recreated_group_keeps_its_restrictions_and_gives_nothing_new() {
     assert_eq!(node.dav("MKCOL", "/dav/common-files/hr", &[], "").await.status, 201);
     let folder = call(node, "GET", "/a/tree/stat/common-files/hr", Value::Null).await;
     for group in ["denied", "mixed", "old"] {
-        office.set_right(group, "deny", &text_of(&folder["Node"]["Uuid"])).await;
+        set_right(node, group, "deny", &text_of(&folder["Node"]["Uuid"])).await;
     }
-    office.set_right("mixed", "read", "").await;
+    set_right(node, "mixed", "read", "").await;
     directory.delete("denied").await;
     directory.rename("old", "renamed").await;
     office.sync().await;

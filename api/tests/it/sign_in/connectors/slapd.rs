@@ -15,6 +15,16 @@ use crate::sign_in::smtp::report_skipped;
 const SLAPD: &str = "/usr/sbin/slapd";
 pub(super) const BASE: &str = "dc=example,dc=org";
 pub(super) const PASSWORD: &str = "password of the directory";
+/// Some attributes of Active Directory: the end of the OID, the name, the matching rule, and the
+/// end of the OID of the syntax.
+const WINDOWS_ATTRIBUTES: [(&str, &str, &str, u8); 6] = [
+    ("4.8", "userAccountControl", "integer", 27),
+    ("4.159", "accountExpires", "integer", 27),
+    ("4.98", "primaryGroupID", "integer", 27),
+    ("4.750", "groupType", "integer", 27),
+    ("4.146", "objectSid", "octetString", 40),
+    ("2.102", "memberOf", "distinguishedName", 12),
+];
 
 pub(super) struct Slapd {
     pub(super) url: String,
@@ -144,6 +154,13 @@ async fn serve(folder: &Path) -> (String, Process, Ldap) {
 fn configuration(folder: &Path) -> String {
     let schemas = ["core", "cosine", "nis", "inetorgperson"];
     let includes = schemas.map(|name| format!("include /etc/ldap/schema/{name}.schema\n")).concat();
+    let windows = WINDOWS_ATTRIBUTES.map(|(number, name, rule, syntax)| {
+        format!(
+            "attributetype (1.2.840.113556.1.{number} NAME '{name}' EQUALITY {rule}Match \
+             SYNTAX 1.3.6.1.4.1.1466.115.121.1.{syntax})\n"
+        )
+    });
+    let includes = includes + &windows.concat();
     let folder = folder.display();
     format!(
         "{includes}modulepath /usr/lib/ldap\nmoduleload back_mdb\nmoduleload ppolicy\n\
