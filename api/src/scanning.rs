@@ -2,27 +2,27 @@
 //! `service/content/verdict.rs` enforces the verdicts.
 //!
 //! Invariants:
-//! - Only the scanner's explicit OK after the last byte of every piece makes a content clean.
+//! - Only the scanner's explicit OK after the last byte of a whole content makes it clean.
 //! - A fault of the scanner is never stored as a verdict. A content is withheld if its scan fails
 //!   twice, and the scanner has passed a test in between.
 
 pub(crate) mod administration;
 mod clamd;
+mod content_scan;
+mod examination;
+mod formats;
 mod limits;
 mod pieces;
 mod worker;
 
-use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::TryStreamExt;
 use futures_util::future::BoxFuture;
 use skep_metadata::wire::meta::v1::{
     Actor, ContentCommand, ContentQuery, NewVerdict, PutVerdicts, ScanTarget, ScannerSettings,
-    Verdict, VerdictKind, answer, command, content_command, query,
+    Verdict, answer, command, content_command, query,
 };
 use skep_placement::ids::DatasourceId;
 use skep_ports::error_code::{ErrorCode, Failure, ScanRefusal};
@@ -32,6 +32,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use self::clamd::ScanFault;
+use self::content_scan::scan;
 use crate::request::read_ids;
 use crate::service::activity::findings::tell_administrators;
 use crate::service::jobs::worker::cluster_context;
@@ -103,7 +104,7 @@ async fn detached(
     verdict.await.unwrap_or_else(|_not_run| Err(not_scanned()))
 }
 
-/// Waits for as long as the pieces take. Each has a time limit of its own.
+/// Waits for as long as the scan takes. Each exchange with the scanner has a time limit.
 async fn judge_large(
     service: &Service,
     settings: &ScannerSettings,
@@ -184,123 +185,6 @@ async fn valid_verdict(
     Ok(stored.filter(|verdict| !settings.wants_scan(target.size, Some(verdict))))
 }
 
-/// Returns the worst verdict on the pieces of a content.
-async fn scan(
-    service: &Service,
-    settings: &ScannerSettings,
-    datasource: DatasourceId,
-    target: &ScanTarget,
-) -> Result<Verdict, Failure> {
-    let mut open = VecDeque::from_iter(pieces::of(settings, target.size));
-    let is_large = open.len() > 1;
-    let mut is_cut = is_large;
-    let mut worst = Verdict { kind: VerdictKind::Clean.into(), ..Verdict::default() };
-    while let Some(piece) = open.pop_front() {
-        // Large contents take turns piece by piece, so that a huge one holds up no other.
-        let _turn = if is_large { Some(service.scans().piece_turns.acquire().await) } else { None };
-        let sent = piece.clone();
-        let verdict = scan_piece(service, settings, datasource, target.content, sent).await?;
-        let is_too_long = [clamd::TOO_LONG, clamd::TOO_LARGE].contains(&verdict.reason.as_str());
-        if let Some(halves) = pieces::halves(piece).filter(|_| is_too_long) {
-            open.extend(halves);
-            is_cut = true;
-            // The other reason stays, because it may be about a packed member.
-            if verdict.reason == clamd::TOO_LONG {
-                continue;
-            }
-        }
-        if worst.kind() == VerdictKind::Clean || verdict.blocks() {
-            worst = verdict;
-        }
-        if worst.kind() == VerdictKind::Infected {
-            break;
-        }
-    }
-    if is_cut && !worst.blocks() {
-        return Box::pin(judge_format(service, settings, datasource, target, worst)).await;
-    }
-    Ok(worst)
-}
-
-/// Worsens the verdict on the pieces of a content, if its format hides something in them.
-async fn judge_format(
-    service: &Service,
-    settings: &ScannerSettings,
-    datasource: DatasourceId,
-    target: &ScanTarget,
-    worst: Verdict,
-) -> Result<Verdict, Failure> {
-    let read = |length| {
-        let wanted = ContentQuery { content: target.content, length, ..ContentQuery::default() };
-        service.read_as_cluster(datasource, wanted)
-    };
-    let start: Vec<Bytes> = read(pieces::SIGNATURE_BYTES).await?.try_collect().await?;
-    let start = start.concat();
-    let (kind, reason) = if worst.kind() == VerdictKind::Clean && pieces::begins_stream(&start) {
-        let reason = "it is compressed as a whole, and too large to be scanned in one piece";
-        (VerdictKind::Unscannable, reason.to_owned())
-    } else if start.starts_with(b"PK")
-        && pieces::has_encrypted_member(read(target.size).await?).await?
-    {
-        let small = clamd::scan_encrypted_zip(&settings.address).await.map_err(|fault| {
-            note_fault(service, &settings.address, Some(&fault));
-            not_scanned()
-        })?;
-        if !small.blocks() {
-            (VerdictKind::Unscannable, "it is an encrypted zip archive".to_owned())
-        } else {
-            (VerdictKind::Withheld, small.reason)
-        }
-    } else {
-        return Ok(worst);
-    };
-    Ok(Verdict { kind: kind.into(), reason, ..worst })
-}
-
-async fn scan_piece(
-    service: &Service,
-    settings: &ScannerSettings,
-    datasource: DatasourceId,
-    content: u64,
-    piece: Range<u64>,
-) -> Result<Verdict, Failure> {
-    let ScannerSettings { address, round, .. } = settings;
-    let length = piece.end - piece.start;
-    let scans = service.scans();
-    let key = (datasource, content, piece.start);
-    let failed = |fault: ScanFault| {
-        note_fault(service, address, Some(&fault));
-        not_scanned()
-    };
-    let mut is_suspect = scans.is_suspect(key);
-    let verdict = loop {
-        let _turn = if is_suspect { Some(scans.suspect_turn.acquire().await) } else { None };
-        if is_silent(service, address) {
-            return Err(not_scanned());
-        }
-        if is_suspect {
-            clamd::probe(address).await.map_err(failed)?;
-        }
-        let offset = piece.start;
-        let wanted = ContentQuery { content, offset, length, ..ContentQuery::default() };
-        let bytes = service.read_as_cluster(datasource, wanted).await?;
-        match clamd::scan(address, bytes, limits::scan_time(length)).await {
-            Ok(verdict) => break verdict,
-            Err(ScanFault::Unreadable(error)) => return Err(error.into()),
-            Err(ScanFault::Unfinished(reason)) if is_suspect => {
-                break Verdict { kind: VerdictKind::Withheld.into(), reason, ..Verdict::default() };
-            }
-            Err(ScanFault::Unfinished(_)) if can_withhold => {
-                is_suspect = true;
-                scans.set_suspect(key, true);
-            }
-            Err(fault) => return Err(failed(fault)),
-        }
-    };
-    scans.set_suspect(key, false);
-    Ok(Verdict { round: *round, ..verdict })
-}
-
 async fn store(
     service: &Service,
     datasource: DatasourceId,
@@ -314,10 +198,8 @@ async fn store(
         }
     }
     drop(view);
-    let is_finding = |new: &&NewVerdict| {
-        new.verdict.as_ref().is_some_and(|verdict| verdict.kind() == VerdictKind::Infected)
-    };
-    let found = put.verdicts.iter().filter(is_finding).flat_map(|new| &new.target);
+    let is_blocked = |new: &&NewVerdict| new.verdict.as_ref().is_some_and(Verdict::blocks);
+    let found = put.verdicts.iter().filter(is_blocked).flat_map(|new| &new.target);
     let authors: Vec<Bytes> = found.map(|target| target.author.clone()).collect();
     let context = cluster_context("scan");
     let what = Some(content_command::What::PutVerdicts(put));
@@ -327,7 +209,7 @@ async fn store(
     if stored.done.count > 0
         && let Err(failure) = Box::pin(tell_administrators(service, &authors)).await
     {
-        tracing::info!(%failure, "the administrators were not told about an infected file");
+        tracing::info!(%failure, "the administrators were not told about a blocked file");
     }
     Ok(())
 }
@@ -336,6 +218,9 @@ async fn store(
 fn note_fault(service: &Service, address: &str, fault: Option<&ScanFault>) {
     if fault.is_some() {
         OutsideServer::Scanner.count_failure();
+    }
+    if fault.is_some_and(|fault| !matches!(fault, ScanFault::Weakened(_))) {
+        examination::forget(service);
     }
     service.node().outages().set_scanner(fault.map(|fault| format!("{address}: {fault}")));
     let is_silent = matches!(fault, Some(ScanFault::Silent));

@@ -66,7 +66,8 @@ pub(crate) async fn study(options: &RunOptions, names: &[String]) -> Result<Stud
 
 fn start_clamd(folder: &Path, port: u16) -> Result<Clamd, Fault> {
     let settings = format!(
-        "Foreground yes\nDatabaseDirectory {}\nTCPAddr 127.0.0.1\nTCPSocket {port}\n",
+        "Foreground yes\nDatabaseDirectory {}\nTCPAddr 127.0.0.1\nTCPSocket {port}\n\
+         AlertExceedsMax yes\nAlertEncrypted yes\nMaxFileSize 100M\nMaxScanSize 100M\n",
         folder.display()
     );
     for (name, text) in [("own.ndb", SIGNATURE), ("clamd.conf", settings.as_str())] {

@@ -1,4 +1,4 @@
-"""Syncs a folder with an infected file, while a real clamd runs, hangs and is gone."""
+"""Syncs a folder with blocked files, while a real clamd runs, hangs and is gone."""
 
 import json
 import signal
@@ -11,6 +11,8 @@ from desktops import Desktop
 from scene import NODES, main, new_user, run, write
 
 MARKER = b"skepmarkerforthescanner"
+# The manual's settings, for files of up to 1 MiB.
+LIMITS = "AlertExceedsMax yes\nAlertEncrypted yes\nMaxFileSize 1M\nMaxScanSize 1M\n"
 
 
 def start_clamd(folder):
@@ -18,7 +20,7 @@ def start_clamd(folder):
         port = free.getsockname()[1]
     write(folder / "own.ndb", f"Skep.Test.Marker:0:*:{MARKER.hex()}\n".encode())
     lines = f"Foreground yes\nDatabaseDirectory {folder}\nTCPAddr 127.0.0.1\nTCPSocket {port}\n"
-    write(folder / "clamd.conf", lines.encode())
+    write(folder / "clamd.conf", (lines + LIMITS).encode())
     clamd = subprocess.Popen(["clamd", "-c", folder / "clamd.conf"], stdout=subprocess.DEVNULL)
     return clamd, f"127.0.0.1:{port}"
 
@@ -54,7 +56,7 @@ def beside_a_scanner(program, binary, config):
     clamd, address = start_clamd(Path("clamd").absolute())
     try:
         wait_for("clamd", lambda: "works:" in skep("scan", "test", address, succeeds=None))
-        skep("scan", "enable", address)
+        assert "files of up to 1023" in skep("scan", "enable", address)
         user = new_user()
         desktop = Desktop("one", program, user, NODES[0])
         for name in ["a.txt", "edited.txt", "z.txt"]:
@@ -64,15 +66,17 @@ def beside_a_scanner(program, binary, config):
 
         user.put("personal-files/edited.txt", MARKER)
         user.put("personal-files/m-infected.txt", MARKER)
+        user.put("personal-files/m-unread.bin", bytes(2 << 20))
         for name in ["b.txt", "y.txt"]:
             user.put(f"personal-files/{name}", b"second")
-        sync_beside(desktop, "running", ["edited.txt", "m-infected.txt", "own.txt"])
+        sync_beside(desktop, "running", ["edited.txt", "m-infected.txt", "m-unread.bin", "own.txt"])
         assert desktop.files()["b.txt"] == desktop.files()["y.txt"] == b"second"
 
         def findings():
             return json.loads(skep("scan", "status", "--json"))["Findings"]
 
         wait_for("the findings", lambda: len(findings()) == 3)
+        assert "m-unread.bin" in skep("scan", "status")
         for stage, fault in [("hung", signal.SIGSTOP), ("gone", signal.SIGKILL)]:
             copy = f"/dav/personal-files/x{stage}"
             user.send("COPY", "/dav/personal-files/a.txt", Destination=copy)

@@ -95,6 +95,7 @@ pub struct OutsideOutages(Arc<Mutex<KnownOutages>>);
 struct KnownOutages {
     mail: Option<String>,
     scanner: Option<String>,
+    scanner_weakness: Option<String>,
     connectors: BTreeMap<String, SignInOutage>,
     editor: Vec<Warning>,
 }
@@ -125,6 +126,11 @@ impl OutsideOutages {
         if let (None, Some(error)) = (was, error) {
             tracing::warn!(%error, "the virus scanner fails");
         }
+    }
+
+    /// Notes why files can pass the virus scanner unread, or that none can.
+    pub fn set_scanner_weakness(&self, weakness: Option<String>) {
+        self.known().scanner_weakness = weakness;
     }
 
     /// Notes why a connector's server has failed during a sign-in, or that it has answered.
@@ -161,6 +167,7 @@ impl OutsideOutages {
         });
         let mail = known.mail.iter().map(Warning::mail_waiting);
         let scanner = known.scanner.iter().map(Warning::scanner_failing);
+        let scanner = scanner.chain(known.scanner_weakness.iter().map(Warning::scanner_weak));
         mail.chain(scanner).chain(connectors).chain(known.editor.iter().cloned()).collect()
     }
 

@@ -14,7 +14,7 @@ use crate::error_code::Failure;
 
 /// The number of contents that a node scans at once for its readers.
 const READERS_SCANS_MAX: usize = 4;
-/// The number of pieces of large contents that a node scans at once.
+/// The number of large contents, or of their pieces, that a node scans at once.
 const PIECE_SCANS_MAX: usize = 2;
 /// The number of large contents whose scans can outlast their readers.
 const DETACHED_SCANS_MAX: usize = 64;
@@ -48,12 +48,34 @@ pub trait ContentScanner {
     fn keep_scanning(&self) -> BoxFuture<'_, ()>;
 }
 
+/// The abilities of a scanner, as harmless samples have shown them.
+#[derive(Clone, Copy, Debug)]
+pub struct ScannerAbilities {
+    /// The way in which it calls files clean that it has not read, or `None`.
+    pub gap: Option<&'static str>,
+    /// The size of the largest file that it takes.
+    pub bytes_max: u64,
+    /// True if it is known to lack the library for RAR archives.
+    pub skips_rar: bool,
+}
+
+/// The latest examination of the scanner by this node.
+#[derive(Debug)]
+pub struct ScannerExamination {
+    /// The settings under which it was made.
+    pub settings: ScannerSettings,
+    /// The time at which it ended.
+    pub ended: Instant,
+    /// Its result.
+    pub abilities: ScannerAbilities,
+}
+
 /// The scans of one node.
 #[derive(Debug)]
 pub struct RunningScans {
     /// Limits the scans that readers wait for.
     pub turns: Arc<Semaphore>,
-    /// Limits the scans of large files' pieces.
+    /// Limits the scans of large files and of their pieces.
     pub piece_turns: Semaphore,
     /// Lets one suspect be scanned at a time, so that a crash is not blamed on its neighbours.
     pub suspect_turn: Semaphore,
@@ -64,6 +86,8 @@ pub struct RunningScans {
     contents: Mutex<BTreeMap<(DatasourceId, u64), Weak<Semaphore>>>,
     /// The address of a scanner that has stopped answering, and when it last did so.
     pub silence: Mutex<Option<(String, Instant)>>,
+    /// The latest examination, unless the scanner has failed or restarted since.
+    pub examination: Mutex<Option<ScannerExamination>>,
 }
 
 impl Default for RunningScans {
@@ -76,6 +100,7 @@ impl Default for RunningScans {
             detached: Mutex::default(),
             contents: Mutex::default(),
             silence: Mutex::default(),
+            examination: Mutex::default(),
         }
     }
 }

@@ -253,6 +253,8 @@ kinds! {
     MailWaiting mail_waiting(error) Fault "mail is waiting to be sent: {error}";
     ScannerFailing scanner_failing(error) Fault
         "unscanned files cannot be read, because the virus scanner fails at {error}";
+    ScannerWeak scanner_weak(weakness) Remark
+        "files can pass unread, because the virus scanner {weakness}";
     EditorFailing editor_failing(error) Fault "documents cannot be opened in the editor: {error}";
     EditorRefused editor_refused(refusal) Fault "{refusal}";
     WebhookFailing webhook_failing(id, error) Fault "the webhook {id} is failing: {error}";

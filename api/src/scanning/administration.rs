@@ -4,6 +4,7 @@ use std::net::Ipv6Addr;
 
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
+use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     ClusterCommand, ContentCommand, InfectedContent, ScannerSettings, answer, cluster_command,
@@ -13,7 +14,9 @@ use skep_placement::ids::{DatasourceId, GroupId};
 use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
-use super::{clamd, limits};
+use super::clamd::ScanFault;
+use super::examination::WorkingScanner;
+use super::{clamd, examination, limits};
 use crate::app::Caller;
 use crate::service::content::verdict::release_id;
 use crate::service::lookup::datasource_named;
@@ -31,9 +34,9 @@ pub(crate) struct ScanSettings {
     address: Option<String>,
     /// The names of the datasources that are not scanned.
     exempt_datasources: Option<Vec<String>>,
-    /// The size of the largest file that is scanned. It must not exceed `clamd`'s `MaxFileSize`.
+    /// The size of the pieces in which a file is scanned if `clamd` cannot read it whole.
     max_bytes: Option<u64>,
-    /// Blocks the files that are too large, or that reach a limit of the scanner.
+    /// Blocks the files that the scanner has not read in full. At first it is true.
     refuse_unscannable: Option<bool>,
     /// Enables a scanner without testing it first. It is never returned.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -62,6 +65,10 @@ pub(crate) struct ScanAgain {
 pub(crate) struct ScannerVersion {
     /// Its own words for its version and that of its signatures.
     version: String,
+    /// The size of the largest file that it reads whole.
+    max_file_bytes: u64,
+    /// The way in which it lets files pass unread, and the remedy, or empty.
+    weakness: String,
 }
 
 /// The state of virus scanning.
@@ -74,13 +81,17 @@ pub(crate) struct ScanStatus {
     version: String,
     /// The reason why it does not work for this node, or empty.
     error: String,
+    /// The size of the largest file that it reads whole, if it is enabled and works.
+    max_file_bytes: u64,
+    /// The way in which it lets files pass unread, and the remedy, or empty.
+    weakness: String,
     /// The datasources in which a scan of all files, or of the blocked ones, has not ended.
     scanning_again: Vec<String>,
     /// The datasources that did not answer, or that have more findings than are listed.
     incomplete: Vec<String>,
     /// The infected contents, newest first.
     findings: Vec<ScanFinding>,
-    /// The contents that are blocked because they are encrypted or the scanner fails on them.
+    /// The contents that are blocked because the scanner has not read them in full.
     unscannable: Vec<ScanFinding>,
 }
 
@@ -111,14 +122,13 @@ pub(crate) fn settings(caller: &Caller) -> Result<ScanSettings, Failure> {
 pub(crate) async fn change(caller: &Caller, sent: ScanSettings) -> Result<ScanSettings, Failure> {
     let _may_administer = caller.administer()?;
     let was = stored(caller.view())?;
-    let wanted = ScannerSettings {
+    let mut wanted = ScannerSettings {
         enabled: sent.enabled.unwrap_or(was.enabled),
         address: sent.address.as_deref().unwrap_or(&was.address).trim().to_owned(),
         exempt: sent.exempt_datasources.unwrap_or_else(|| was.exempt.clone()),
         bytes_max: sent.max_bytes.unwrap_or(was.bytes_max),
         refuses_unscannable: sent.refuse_unscannable.unwrap_or(was.refuses_unscannable),
-        round: was.round,
-        recheck_round: was.recheck_round,
+        ..was.clone()
     };
     if wanted.enabled || !wanted.address.is_empty() {
         check_address(&wanted.address)?;
@@ -133,11 +143,30 @@ pub(crate) async fn change(caller: &Caller, sent: ScanSettings) -> Result<ScanSe
         }
     }
     let is_new = wanted.enabled && !(was.enabled && was.address == wanted.address);
-    if is_new && sent.force != Some(true) {
-        probe(&wanted.address).await?;
+    let starts_refusing = wanted.refuses_unscannable && !was.refuses_unscannable;
+    let asks_to_refuse = sent.refuse_unscannable == Some(true);
+    if sent.force == Some(true) {
+        wanted.was_tested = false;
+    } else if is_new || (wanted.enabled && starts_refusing) {
+        require_no_gap(&wanted.address).await?;
+        wanted.was_tested = true;
+    } else if wanted.enabled && asks_to_refuse && !was.was_tested {
+        // Sending the settings of an upgraded cluster again must neither fail nor block its files.
+        wanted.was_tested = require_no_gap(&wanted.address).await.is_ok();
+    }
+    wanted.refuses_partly_read = wanted.refuses_unscannable
+        && (was.refuses_partly_read || starts_refusing || (asks_to_refuse && wanted.was_tested));
+    if caller.service().metadata().level() < Level::SIX {
+        wanted.refuses_partly_read = false;
+        wanted.was_tested = false;
     }
     if wanted != was {
         propose(caller, cluster_command::What::PutScanner(wanted.clone())).await?;
+    }
+    // The contents that only the former setting has withheld may pass now.
+    let stops_refusing = was.refuses_unscannable && !wanted.refuses_unscannable;
+    if stops_refusing && wanted.enabled && !was.address.is_empty() {
+        propose(caller, cluster_command::What::RecheckBlocked(true)).await?;
     }
     Ok(shown(wanted))
 }
@@ -149,7 +178,7 @@ pub(crate) async fn test(caller: &Caller, sent: ScannerTest) -> Result<ScannerVe
         named => named.to_owned(),
     };
     check_address(&address)?;
-    Ok(ScannerVersion { version: probe(&address).await? })
+    probe(&address).await
 }
 
 /// Starts the scan of all versions of all files, or that of the blocked ones. Returns its promise.
@@ -218,8 +247,12 @@ pub(crate) async fn status(caller: &Caller) -> Result<ScanStatus, Failure> {
         list.sort_by(|left, right| right.found_at.cmp(&left.found_at));
     }
     if settings.enabled {
-        match clamd::probe(&settings.address).await {
-            Ok(version) => status.version = version,
+        match examination::check(caller.service(), settings).await {
+            Ok(WorkingScanner { version, abilities }) => {
+                status.version = version;
+                status.max_file_bytes = abilities.bytes_max;
+                status.weakness = examination::weakness(settings, abilities).unwrap_or_default();
+            }
             Err(fault) => status.error = fault.to_string(),
         }
     }
@@ -253,6 +286,8 @@ fn stored(view: &SystemView) -> Result<ScannerSettings, Failure> {
     Ok(view.scanner()?.cloned().unwrap_or_else(|| ScannerSettings {
         exempt: vec![buckets::DATASOURCE.to_owned()],
         bytes_max: limits::BYTES_MAX_DEFAULT,
+        refuses_unscannable: true,
+        refuses_partly_read: true,
         ..ScannerSettings::default()
     }))
 }
@@ -275,11 +310,24 @@ async fn propose(caller: &Caller, what: cluster_command::What) -> Result<(), Fai
     caller.service().propose(&proof, GroupId::SYSTEM, what, &context).await.map(drop)
 }
 
-async fn probe(address: &str) -> Result<String, Failure> {
-    clamd::probe(address).await.map_err(|fault| {
+async fn probe(address: &str) -> Result<ScannerVersion, Failure> {
+    let broken = |fault: ScanFault| {
         let why = format!("the virus scanner at {address} does not work: {fault}");
         Failure::new(ErrorCode::BadRequest, why)
-    })
+    };
+    let version = clamd::probe(address).await.map_err(broken)?;
+    let abilities = Box::pin(examination::examine(address)).await.map_err(broken)?;
+    let weakness = abilities.gap.map(examination::with_remedy).unwrap_or_default();
+    Ok(ScannerVersion { version, max_file_bytes: abilities.bytes_max, weakness })
+}
+
+async fn require_no_gap(address: &str) -> Result<(), Failure> {
+    let weakness = probe(address).await?.weakness;
+    if weakness.is_empty() {
+        return Ok(());
+    }
+    let why = format!("the virus scanner at {address} would let files pass unread: it {weakness}");
+    Err(Failure::new(ErrorCode::BadRequest, why))
 }
 
 fn check_address(address: &str) -> Result<(), Failure> {

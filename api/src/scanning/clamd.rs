@@ -6,14 +6,16 @@ use std::io;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use futures_util::stream::BoxStream;
 use futures_util::{TryStreamExt, stream};
 use skep_metadata::wire::meta::v1::{Verdict, VerdictKind};
-use skep_ports::{BodyError, ByteStream};
+use skep_ports::BodyError;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::{sleep, timeout};
 use tokio_util::either::Either;
 
+use super::examination::REMEDY;
 use super::limits;
 
 /// The reason in the verdict on bytes that the scanner has not accepted.
@@ -22,15 +24,11 @@ pub(super) const TOO_LONG: &str = "it is longer than the scanner's StreamMaxLeng
 pub(super) const TOO_LARGE: &str = "Heuristics.Limits.Exceeded.MaxFileSize";
 /// The reason in the verdict on bytes that the scanner has taken without ever answering.
 const UNANSWERED: &str = "the scanner gave no answer";
-/// A zip archive with one stored member that is flagged as encrypted.
-const ENCRYPTED_ZIP: &[u8] = b"\
-    PK\x03\x04\x14\0\x01\0\0\0\0\0\x21\0\0\0\0\0\x20\0\0\0\x14\0\0\0\x01\0\0\0a\
-    xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx\
-    PK\x01\x02\x14\0\x14\0\x01\0\0\0\0\0\x21\0\0\0\0\0\x20\0\0\0\x14\0\0\0\x01\0\0\0\
-    \0\0\0\0\0\0\0\0\0\0\0\0\0\0a\
-    PK\x05\x06\0\0\0\0\x01\0\x01\0\x2f\0\0\0\x3f\0\0\0\0\0";
+/// The start of the answer to more bytes than the scanner's `StreamMaxLength`.
+const STREAM_REFUSAL: &str = "INSTREAM size limit exceeded";
 
 type Socket = Either<TcpStream, UnixStream>;
+pub(super) type SentBytes<'a> = BoxStream<'a, Result<Bytes, BodyError>>;
 
 /// The reason why a scan has no verdict.
 #[derive(Debug, thiserror::Error)]
@@ -47,6 +45,9 @@ pub(super) enum ScanFault {
     /// content may be at fault.
     #[error("a scan has failed: {0}")]
     Unfinished(String),
+    /// The scanner has a gap, although unread files are refused and it once passed the test.
+    #[error("it {0}; {remedy}", remedy = REMEDY)]
+    Weakened(&'static str),
     /// The content cannot be read, which is not the scanner's fault.
     #[error(transparent)]
     Unreadable(#[from] BodyError),
@@ -55,26 +56,41 @@ pub(super) enum ScanFault {
 /// Scans a harmless text, and returns the version of the scanner.
 pub(super) async fn probe(address: &str) -> Result<String, ScanFault> {
     ping(address).await?;
-    let text = Box::pin(stream::iter([Ok(Bytes::from_static(b"This is a test of the scanner."))]));
-    let time = limits::scan_time(0) / 3;
-    let scanned = timeout(time, scan(address, text, time)).await;
-    let verdict = scanned.unwrap_or(Err(ScanFault::Slow(time)))?;
+    let verdict = scan_sample(address, b"This is a test of the scanner.").await?;
     if verdict.kind() != VerdictKind::Clean {
         return Err(ScanFault::Unexpected(verdict.reason));
     }
     ask(address, b"zVERSION\0").await
 }
 
-/// Returns the verdict on a small encrypted zip archive, which depends on `AlertEncrypted`.
-pub(super) async fn scan_encrypted_zip(address: &str) -> Result<Verdict, ScanFault> {
-    let archive = Box::pin(stream::iter([Ok(Bytes::from_static(ENCRYPTED_ZIP))]));
-    scan(address, archive, limits::scan_time(0)).await
+/// Scans a few bytes, which must not take long.
+pub(super) async fn scan_sample(address: &str, sample: &[u8]) -> Result<Verdict, ScanFault> {
+    let bytes = Box::pin(stream::iter([Ok(Bytes::copy_from_slice(sample))]));
+    let time = limits::scan_time(0) / 3;
+    timeout(time, scan(address, bytes, time)).await.unwrap_or(Err(ScanFault::Slow(time)))
+}
+
+/// Returns true if the scanner would take a stream of this length. It refuses bytes as soon as they
+/// are announced, so none are sent.
+pub(super) async fn takes(address: &str, length: u64) -> Result<bool, ScanFault> {
+    let length = u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes();
+    let mut socket = connect(address, &[b"zINSTREAM\0".as_slice(), &length].concat()).await?;
+    let _may_have_closed = socket.shutdown().await;
+    let answer = timeout(limits::ANSWER_WAIT, read_answer(socket)).await;
+    Ok(!matches!(answer, Ok(Ok(answer)) if answer.starts_with(STREAM_REFUSAL)))
+}
+
+/// Returns once the scanner has closed an idle session, as it does when it ends.
+pub(super) async fn wait_for_end(address: &str) {
+    if let Ok(socket) = connect(address, b"zIDSESSION\0").await {
+        let _closed = read_answer(socket).await;
+    }
 }
 
 /// Scans bytes. A scan may take long, but `clamd` answers pings meanwhile unless it hangs.
 pub(super) async fn scan(
     address: &str,
-    bytes: ByteStream,
+    bytes: SentBytes<'_>,
     time: Duration,
 ) -> Result<Verdict, ScanFault> {
     let hang = async {
@@ -91,7 +107,11 @@ pub(super) async fn scan(
     }
 }
 
-async fn exchange(address: &str, bytes: ByteStream, time: Duration) -> Result<Verdict, ScanFault> {
+async fn exchange(
+    address: &str,
+    bytes: SentBytes<'_>,
+    time: Duration,
+) -> Result<Verdict, ScanFault> {
     let sent = timeout(time, send(address, bytes)).await;
     let (socket, written) = sent.unwrap_or(Err(ScanFault::Slow(time)))?;
     // After an error, the scanner answers and closes while the client still writes.
@@ -119,7 +139,10 @@ async fn exchange(address: &str, bytes: ByteStream, time: Duration) -> Result<Ve
 }
 
 /// Returns the connection, and whether it has taken all bytes.
-async fn send(address: &str, mut bytes: ByteStream) -> Result<(Socket, io::Result<()>), ScanFault> {
+async fn send(
+    address: &str,
+    mut bytes: SentBytes<'_>,
+) -> Result<(Socket, io::Result<()>), ScanFault> {
     let mut socket = connect(address, b"zINSTREAM\0").await?;
     let mut written = Ok(());
     while written.is_ok()
@@ -187,9 +210,7 @@ fn verdict_of(answer: &str) -> Option<Verdict> {
         Some(name) if name.starts_with("Heuristics.Encrypted.") => (VerdictKind::Withheld, name),
         Some(name) => (VerdictKind::Infected, name),
         None if answer == "stream: OK" => (VerdictKind::Clean, ""),
-        None if answer.starts_with("INSTREAM size limit exceeded") => {
-            (VerdictKind::Unscannable, TOO_LONG)
-        }
+        None if answer.starts_with(STREAM_REFUSAL) => (VerdictKind::Unscannable, TOO_LONG),
         None => return None,
     };
     Some(Verdict { kind: kind.into(), reason: reason.to_owned(), ..Verdict::default() })

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The largest piece that is scanned by default. Debian's `clamd` has the same limit.
+/// The default size of a piece. Debian's `clamd` has the same limit.
 pub(super) const BYTES_MAX_DEFAULT: u64 = 25 << 20;
 /// The highest value of that setting. `clamd` cannot scan a larger file.
 pub(super) const BYTES_MAX_HIGHEST: u64 = (2 << 30) - 1;
@@ -22,6 +22,12 @@ pub(super) const PING_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) const CLAMD_SCAN_TIME: Duration = Duration::from_secs(120);
 /// The pause between a node's tests of the scanner.
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(3);
+/// The time after which a node examines a scanner again that has neither failed nor restarted.
+pub(super) const EXAMINATION_KEPT: Duration = Duration::from_secs(3_600);
+/// The same time while the result keeps the node from scanning.
+pub(super) const FAILED_EXAMINATION_KEPT: Duration = Duration::from_secs(10);
+/// The precision with which the scanner's limits are measured.
+pub(super) const MEASURED_BYTES_STEP: u64 = 1 << 10;
 /// The time for which a node sends nothing to a silent scanner, unless a test succeeds.
 pub(super) const SILENCE_KEPT: Duration = Duration::from_secs(10);
 /// The time for which a reader waits for the scans of others, or for that of a large content.

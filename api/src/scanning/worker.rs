@@ -10,9 +10,11 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::DatasourceId;
 use skep_ports::error_code::Failure;
 use skep_raft::workers::WorkerName;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use super::{clamd, judge_large, limits, not_scanned, note_fault, pieces, scan, store};
+use super::{
+    clamd, examination, judge_large, limits, not_scanned, note_fault, pieces, scan, store,
+};
 use crate::service::cluster::led_groups::{LedGroups, WorkLeft};
 use crate::service::content::verdict::scanner_of;
 use crate::service::{Service, required};
@@ -25,14 +27,30 @@ pub(super) async fn run(service: &Service) {
 
 async fn watch_scanner(service: &Service) {
     loop {
-        match enabled_scanner(service) {
-            Some(ScannerSettings { address, .. }) => {
-                note_fault(service, &address, clamd::probe(&address).await.err().as_ref());
-            }
-            None => note_fault(service, "", None),
+        let Some(settings) = enabled_scanner(service) else {
+            note_fault(service, "", None);
+            service.node().outages().set_scanner_weakness(None);
+            sleep(limits::PROBE_INTERVAL).await;
+            continue;
+        };
+        let end = timeout(limits::PROBE_INTERVAL, clamd::wait_for_end(&settings.address));
+        let (_works, end, ()) =
+            tokio::join!(check_scanner(service, &settings), end, sleep(limits::PROBE_INTERVAL));
+        // The scanner may come back with other limits before any test has failed.
+        if end.is_ok() {
+            examination::forget(service);
         }
-        sleep(limits::PROBE_INTERVAL).await;
     }
+}
+
+/// Returns true if the scanner works, and notes its faults and weaknesses for the status.
+async fn check_scanner(service: &Service, settings: &ScannerSettings) -> bool {
+    let checked = examination::check(service, settings).await;
+    note_fault(service, &settings.address, checked.as_ref().err());
+    let works = checked.is_ok();
+    let weakness = checked.ok().and_then(|it| examination::weakness(settings, it.abilities));
+    service.node().outages().set_scanner_weakness(weakness);
+    works
 }
 
 fn enabled_scanner(service: &Service) -> Option<ScannerSettings> {
@@ -97,9 +115,7 @@ async fn scan_due(
     let mut batch = ScanBatch { verdicts: Vec::new(), waiting: due.targets };
     batch.scan_waiting(service, settings, datasource).await;
     if !batch.waiting.is_empty() {
-        let fault = clamd::probe(&settings.address).await.err();
-        note_fault(service, &settings.address, fault.as_ref());
-        if fault.is_some() {
+        if !check_scanner(service, settings).await {
             return Err(not_scanned());
         }
         // A content that fails again, such as for a lost shard, must not hold up the others.

@@ -3,6 +3,7 @@
 mod blocked;
 pub(crate) mod clamd;
 mod faults;
+mod unread;
 mod ways;
 
 use std::sync::atomic::Ordering;
@@ -123,24 +124,38 @@ async fn a_content_is_scanned_once_until_all_are_scanned_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn unscannable_files_pass_unless_they_are_refused() {
+async fn an_unread_file_is_withheld_listed_and_announced_unless_it_may_pass() {
     let Some(clamd) = Clamd::finding(MARKER).await else { return };
     let node = Node::start().await;
+    let ana = node.person("ana").await;
+    let admin = node.admin().await;
     node.scan_with(&clamd).await;
-    node.set_scanner(json!({"MaxBytes": 40 * FILE_BYTES_MAX})).await;
-    let limits = [(3, "Limits.Exceeded"), (60, "StreamMaxLength"), (81, "StreamMaxLength")];
-    for (halves, _) in limits {
-        node.write(&format!("common-files/{halves}"), &"x".repeat(halves * FILE_BYTES_MAX / 2))
-            .await;
-        assert!(node.read(&format!("common-files/{halves}")).await.is_ok(), "{halves}");
+    let text = "x".repeat(FILE_BYTES_MAX + 1);
+    let file = json!({"Path": "common-files/a", "Type": "LEAF", "MetaStore": {"Contents": text}});
+    node.call_as(&ana, "POST", "/a/tree/create", json!({"Nodes": [file]})).await;
+    let refusal = node.dav("GET", "/dav/common-files/a", &[], "").await;
+    assert!(refusal.status == 403 && refusal.text().contains("limits"), "{}", refusal.text());
+    assert_eq!(column(&node.scan_status().await["Unscannable"], "/Author"), ["ana"]);
+    for (reader, object) in [(&ana, "a"), (&admin, "a file")] {
+        let feed = json!({"Context": "MYFEED"});
+        let inbox = node.call_as(reader, "POST", "/a/activity/stream", feed).await;
+        let summary = format!("The virus scanner blocked {object}");
+        assert_eq!(column(&inbox["items"], "/summary"), [summary]);
     }
+
+    let worker = node.start_worker();
+    node.set_scanner(json!({"RefuseUnscannable": false, "ExemptDatasources": ["personal"]})).await;
+    node.eventually("the recheck", async || node.read("common-files/a").await.is_ok()).await;
+
+    // The verdict under which it has passed does not follow it to where nothing is scanned.
     node.set_scanner(json!({"RefuseUnscannable": true})).await;
-    for (halves, reason) in limits {
-        let refusal = node.dav("GET", &format!("/dav/common-files/{halves}"), &[], "").await;
-        assert!(refusal.status == 403 && refusal.text().contains(reason), "{}", refusal.text());
-        assert_eq!(node.release(refusal.text().split_whitespace().last().unwrap()).await, 200);
-        assert!(node.read(&format!("common-files/{halves}")).await.is_ok(), "{halves}");
-    }
+    let target = [("destination", "/dav/personal-files/copy")];
+    assert_eq!(node.dav("COPY", "/dav/common-files/a", &target, "").await.status, 201);
+    assert_eq!(node.read("personal-files/copy").await, Err(403));
+    assert_eq!(column(&node.scan_status().await["Unscannable"], "/Id").len(), 2);
+    assert_eq!(node.release(refusal.text().split_whitespace().last().unwrap()).await, 200);
+    assert!(node.read("common-files/a").await.is_ok());
+    worker.stop().await;
     node.stop().await;
 }
 
@@ -150,8 +165,8 @@ async fn a_large_file_is_scanned_in_pieces_that_overlap() {
     let Some(clamd) = Clamd::with_limit(MARKER, PIECE).await else { return };
     let node = Node::start().await;
     node.scan_with(&clamd).await;
-    node.set_scanner(json!({"MaxBytes": PIECE, "RefuseUnscannable": true})).await;
-    let clean = "x".repeat(2 * PIECE + 5);
+    node.set_scanner(json!({"MaxBytes": PIECE, "RefuseUnscannable": false})).await;
+    let clean = "\0".repeat(2 * PIECE + 5);
     node.write("common-files/clean", &clean).await;
     assert!(node.read("common-files/clean").await.is_ok_and(|text| text == clean));
     for offset in [0, PIECE - 5, clean.len()] {
@@ -160,15 +175,14 @@ async fn a_large_file_is_scanned_in_pieces_that_overlap() {
         let refusal = node.dav("GET", &format!("/dav/{path}"), &[], "").await;
         assert!(refusal.status == 403 && refusal.text().contains(FINDING), "at {offset}");
     }
-    node.write("common-files/packed", &["BZh", &clean].concat()).await;
-    let refusal = node.dav("GET", "/dav/common-files/packed", &[], "").await;
-    assert!(refusal.status == 403 && refusal.text().contains("compressed"), "{}", refusal.text());
     // The scanner refuses pieces of this size, so they are halved.
     node.set_scanner(json!({"MaxBytes": 4 * PIECE})).await;
     node.write("common-files/unread", &[&clean, MARKER].concat()).await;
     let worker = node.start_worker();
     node.wait_for_findings(4).await;
     worker.stop().await;
+    node.set_scanner(json!({"RefuseUnscannable": true})).await;
+    assert_eq!(node.read("common-files/clean").await.err(), Some(403), "pieces are not clean");
     node.stop().await;
 }
 

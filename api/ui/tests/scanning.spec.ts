@@ -16,17 +16,19 @@ const ENCRYPTED_ZIP = [
   `PK\x01\x02\x14\0${ZIP_HEADER}${'\0'.repeat(14)}a`,
   'PK\x05\x06\0\0\0\0\x01\0\x01\0\x2f\0\0\0\x3f\0\0\0\0\0',
 ].join('');
+const ALERTS = 'AlertExceedsMax yes\nAlertEncrypted yes\n';
+const SOUND_LIMITS = `${ALERTS}MaxFileSize 1M\nMaxScanSize 1M\n`;
 const env = { PATH: `${process.env.SKEP_TOOLS_PATH ?? ''}:/usr/sbin` };
 let clamd: ReturnType<typeof spawn> | undefined;
 
-async function startClamd(folder: string) {
+async function startClamd(folder: string, limits = SOUND_LIMITS) {
   const free = createServer().listen(0, '127.0.0.1');
   await once(free, 'listening');
   const { port } = free.address() as AddressInfo;
   await once(free.close(), 'close');
   mkdirSync(folder, { recursive: true });
   writeFileSync(`${folder}/own.ndb`, `Skep.Test:0:*:${Buffer.from(MARKER).toString('hex')}\n`);
-  const settings = `Foreground yes\nDatabaseDirectory ${folder}\nTCPAddr 127.0.0.1\nTCPSocket ${port}\nAlertEncrypted yes\n`;
+  const settings = `Foreground yes\nDatabaseDirectory ${folder}\nTCPAddr 127.0.0.1\nTCPSocket ${port}\n${limits}`;
   writeFileSync(`${folder}/clamd.conf`, settings);
   clamd = spawn('clamd', ['-c', `${folder}/clamd.conf`], { env, stdio: 'ignore' });
   return `127.0.0.1:${port}`;
@@ -62,6 +64,25 @@ test('a scanner is set up, and its finding is released', async ({ page, admin },
   expect(await read()).toMatchObject({ Text: MARKER });
 });
 
+test('a scanner with weak limits is refused, or shown as weak @long', async ({
+  page,
+  admin,
+}, info) => {
+  test.skip(spawnSync('clamd', ['--help'], { env }).status !== 0, 'clamd is not installed');
+  const Address = await startClamd(info.outputPath('clamd'), ALERTS);
+  await expect(() => admin.call('POST', '/a/skep/scan/test', { Address })).toPass();
+  await signIn(page, admin, '/admin/scanning');
+  await fill(page, { 'Address of clamd': Address });
+  await page.getByLabel('Scan files for viruses').check();
+  await press(page, 'Save scanner settings');
+  await expect(page.getByText(/would let files pass unread.*MaxScanSize 2000M/)).toBeVisible();
+
+  await admin.call('PUT', '/a/skep/scan', { Enabled: true, Address, Force: true });
+  await page.reload();
+  await expect(page.getByText(/Files can pass unread.*MaxScanSize 2000M/)).toBeVisible();
+  await inspect(page, 'scanning-weak');
+});
+
 test('blocked files are marked, and a missing scan is shown at once @long', async ({
   page,
   admin,
@@ -80,7 +101,7 @@ test('blocked files are marked, and a missing scan is shown at once @long', asyn
   await expect(page.getByRole('img', { name: 'Blocked by the virus scanner' })).toHaveCount(2);
   await inspect(page, 'scanning-marks');
   await page.goto('/activity');
-  await expect(page.getByText('The virus scanner blocked an infected file')).toBeVisible();
+  await expect(page.getByText('The virus scanner blocked a file')).toBeVisible();
   await inspect(page, 'scanning-notice');
   await page.getByRole('link', { name: 'Show blocked files' }).click();
   await expect(page.getByRole('row', { name: 'locked.zip' })).toContainText('Encrypted');

@@ -30,7 +30,7 @@ pub(crate) async fn change(request: RestRequest) -> RestResult {
     Ok(answer(Box::pin(administration::change(&caller, request.json()?)).await?))
 }
 
-/// Sends a harmless text to a virus scanner, for administrators.
+/// Tests a virus scanner, its alerts and its limits with harmless samples, for administrators.
 #[utoipa::path(
     post, path = "/a/skep/scan/test", tag = "scanning", operation_id = "test_scanner",
     request_body = ScannerTest,

@@ -75,7 +75,7 @@ impl ActivityItem {
         let nameless = actor.id.is_empty().then(|| language.recognise(&actor.name)).flatten();
         let actor = nameless.as_ref().unwrap_or(&actor.name);
         if object.kind == "Collection" && self.kind == "Block" {
-            return language.fill("{0} blocked an infected file", &[actor]);
+            return language.fill("{0} blocked a file", &[actor]);
         }
         if object.kind == "Collection" {
             return language.fill("{0} deleted or overwrote many files", &[actor]);
@@ -176,7 +176,7 @@ impl NoticeReader<'_> {
             ActivityParty { kind: "Collection", id: String::new(), name, href: String::new() }
         } else if notice.kind() == NoticeKind::Infected && self.caller.is_admin() {
             url.push_str("/admin/scanning");
-            let name = "an infected file".to_owned();
+            let name = "a file".to_owned();
             ActivityParty { kind: "Collection", id: String::new(), name, href: String::new() }
         } else {
             let Some(share) = self.share(notice)? else { return Ok(None) };

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - Nothing of an infected or withheld content is handed out, even if scanning is off.
-//! - An outdated verdict holds until a scan has replaced it, unless no scan had given it.
+//! - An outdated verdict holds until a scan has replaced it, unless no scan had given it, or the
+//!   settings refuse it.
 
 use std::time::Duration;
 
@@ -90,11 +91,12 @@ pub(crate) async fn verdict_for_copy(
         let is_scanned_there = scanner_of(&view, to)?.is_some();
         scanner_of(&view, from)?.filter(|_| !is_scanned_there).cloned()
     };
-    if let (Some(settings), Some(version), None) = (settings, &opened.version, &verdict)
-        && settings.wants_scan(version.size, None)
+    if let (Some(settings), Some(version)) = (settings, &opened.version)
+        && settings.wants_scan(version.size, verdict.as_deref())
     {
-        let target = target_of(entry, version);
-        verdict = Some(Box::new(service.judge(&settings, from, target, ScanWait::ToTheEnd).await?));
+        let file = JudgedFile { datasource: from, entry, version, verdict: verdict.as_deref() };
+        let renewed = file.renew(service, &settings, ScanWait::ToTheEnd).await?;
+        verdict = Some(Box::new(renewed));
     }
     Ok(verdict.filter(|verdict| verdict.is_final() || verdict.blocks()))
 }
@@ -150,30 +152,39 @@ impl JudgedFile<'_> {
         let settings = scanner_of(&view, self.datasource)?;
         let Some(settings) = settings.filter(|it| it.wants_scan(self.version.size, self.verdict))
         else {
-            return self.verdict.map_or(Ok(()), |verdict| self.admit(verdict, settings));
+            return self.verdict.map_or(Ok(()), |verdict| self.admit(verdict));
         };
         // A scan can take long, and a view keeps a snapshot of the database.
         let settings = settings.clone();
         drop(view);
-        let target = target_of(self.entry, self.version);
-        let outdated = self.verdict.filter(|verdict| verdict.kind() != VerdictKind::TooLarge);
-        match service.judge(&settings, self.datasource, target, ScanWait::Briefly).await {
-            Ok(verdict) => self.admit(&verdict, Some(&settings)),
-            Err(failure) => self.admit(outdated.ok_or(failure)?, Some(&settings)),
-        }
+        self.admit(&self.renew(service, &settings, ScanWait::Briefly).await?)
     }
 
-    fn admit(&self, verdict: &Verdict, settings: Option<&ScannerSettings>) -> Result<(), Failure> {
+    /// Scans the content. If that fails, it returns the outdated verdict where that still holds.
+    async fn renew(
+        &self,
+        service: &Service,
+        settings: &ScannerSettings,
+        wait: ScanWait,
+    ) -> Result<Verdict, Failure> {
+        let target = target_of(self.entry, self.version);
+        let judged = service.judge(settings, self.datasource, target, wait).await;
+        let holds = |it: &&Verdict| it.kind() != VerdictKind::TooLarge && !settings.refuses(it);
+        judged.or_else(|failure| self.verdict.filter(holds).cloned().ok_or(failure))
+    }
+
+    fn admit(&self, verdict: &Verdict) -> Result<(), Failure> {
         let reason = &verdict.reason;
         let cause = match verdict.kind() {
+            // Where the settings refuse one of these, a scan has replaced it.
+            VerdictKind::PartlyRead | VerdictKind::Unscannable | VerdictKind::TooLarge => {
+                return Ok(());
+            }
             VerdictKind::Clean | VerdictKind::Released => return Ok(()),
             VerdictKind::Infected | VerdictKind::Unspecified => {
                 format!("this file is blocked, because the virus scanner has found {reason} in it")
             }
-            VerdictKind::Unscannable | VerdictKind::TooLarge | VerdictKind::Withheld => {
-                if !verdict.blocks() && !settings.is_some_and(|it| it.refuses_unscannable) {
-                    return Ok(());
-                }
+            VerdictKind::Withheld => {
                 format!("this file is blocked, because it cannot be scanned for viruses ({reason})")
             }
         };

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
+use skep_api::app::AppOptions;
+use skep_metadata::level::Level;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -123,17 +125,19 @@ async fn start_mock(is_down: &Arc<AtomicBool>) -> (String, JoinSet<()>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_large_encrypted_zip_fares_like_a_small_one_and_never_passes_refuse() {
-    let Some(alerting) = Clamd::with_limit(MARKER, 2 * PIECE).await else { return };
+    let Some(alerting) = Clamd::with_limit(MARKER, PIECE).await else { return };
     let (lenient, _server) = start_mock(&Arc::default()).await;
-    let node = Node::start().await;
-    let padding = "x".repeat(PIECE);
+    // At this level, a large file is cut even if unscannable files are refused.
+    let node = Node::start_at_level(Level::FIVE, AppOptions::default()).await;
+    let padding = "\0".repeat(PIECE);
     let locked = &encrypted_zip()[..63];
     let plain = locked.replacen('\x01', "\0", 1);
     for (address, refuses, expected) in
         [(&alerting.address, false, 403), (&lenient, false, 200), (&lenient, true, 403)]
     {
         let settings = json!({
-            "Enabled": true, "Address": address, "MaxBytes": PIECE, "RefuseUnscannable": refuses
+            "Enabled": true, "Address": address, "MaxBytes": PIECE, "RefuseUnscannable": refuses,
+            "Force": true
         });
         node.set_scanner(settings).await;
         for (name, first, last, status) in [
@@ -148,7 +152,7 @@ async fn a_large_encrypted_zip_fares_like_a_small_one_and_never_passes_refuse() 
             assert!(status == 200 || answer.text().contains("ncrypted"), "{}", answer.text());
         }
     }
-    assert_eq!(column(&node.scan_status().await["Unscannable"], "/Id").len(), 2);
+    assert_eq!(column(&node.scan_status().await["Unscannable"], "/Id").len(), 4);
     node.stop().await;
 }
 
@@ -168,7 +172,7 @@ async fn a_recheck_stores_the_present_finding_and_keeps_the_file_blocked() {
     for (address, reasons) in
         [(&new.address, [FINDING, FINDING]), (&failing, ["MaxFiles", "allocate memory"])]
     {
-        node.set_scanner(json!({"Address": address})).await;
+        node.set_scanner(json!({"Address": address, "Force": true})).await;
         recheck(&node).await;
         let findings = node.wait_for_findings(2).await.to_string();
         for (name, reason) in ["limit", "error"].into_iter().zip(reasons) {
@@ -188,7 +192,11 @@ async fn only_an_error_or_a_missing_answer_withholds_and_no_limit_hides_it() {
     let is_down = Arc::new(AtomicBool::new(false));
     let (address, _server) = start_mock(&is_down).await;
     let node = Node::start().await;
-    node.set_scanner(json!({"Enabled": true, "Address": address, "MaxBytes": PIECE})).await;
+    let settings = json!({
+        "Enabled": true, "Address": address, "MaxBytes": PIECE, "RefuseUnscannable": false,
+        "Force": true
+    });
+    node.set_scanner(settings).await;
     let both = format!("L{}E", "x".repeat(PIECE));
     for (text, status) in [("L", 200), ("E", 403), ("N", 403), ("?", 503), (both.as_str(), 403)] {
         node.write("common-files/a", text).await;
@@ -237,7 +245,7 @@ async fn a_withdrawn_false_alarm_is_lifted_and_true_findings_stay() {
     let notices = async || {
         let feed = json!({"Context": "MYFEED"});
         let inbox = node.rest(&admin.token, "POST", "/a/activity/stream", &feed).await.json();
-        column(&inbox["items"], "/summary") == ["The virus scanner blocked an infected file"]
+        column(&inbox["items"], "/summary") == ["The virus scanner blocked a file"]
     };
     node.eventually("the administrator's notice", notices).await;
     let list = node.rest(&admin.token, "GET", "/a/skep/list/common-files", &Value::Null).await;

@@ -13,8 +13,15 @@ use crate::sign_in::smtp::report_skipped;
 /// A harmless text that the scanner takes for a virus, and its name for that.
 pub(crate) const MARKER: &str = "skepmarkerforthescanner";
 pub(crate) const FINDING: &str = "Skep.Test.Marker.UNOFFICIAL";
-/// The scanner's `MaxFileSize`. Its `StreamMaxLength` is twice that.
+/// The scanner's `MaxFileSize` and `MaxScanSize`. Its `StreamMaxLength` is twice that.
 pub(crate) const FILE_BYTES_MAX: usize = 256 << 10;
+pub(crate) const ALERTS: &str = "AlertExceedsMax yes\nAlertEncrypted yes\n";
+
+/// Returns settings like the manual's, for files up to this size.
+pub(crate) fn sound_settings(bytes_max: usize) -> String {
+    let stream = 2 * bytes_max;
+    format!("{ALERTS}MaxFileSize {bytes_max}\nMaxScanSize {bytes_max}\nStreamMaxLength {stream}\n")
+}
 
 pub(crate) struct Clamd {
     pub(crate) address: String,
@@ -47,21 +54,23 @@ impl Clamd {
         signatures: &[(String, String)],
         file_bytes_max: usize,
     ) -> Option<Self> {
-        Self::start(signatures, file_bytes_max, "").await
+        Self::start(signatures, &sound_settings(file_bytes_max), "").await
+    }
+
+    /// Starts a scanner that finds `MARKER`, with only these alerts and limits.
+    pub(crate) async fn with_settings(lines: &str) -> Option<Self> {
+        Self::start(&[("Skep.Test.Marker".into(), MARKER.into())], lines, "").await
     }
 
     /// Starts a scanner that has no room for a temporary file of half of `FILE_BYTES_MAX`.
     pub(crate) async fn cramped(marker: &str) -> Option<Self> {
         let signatures = [("Skep.Test.Marker".into(), marker.into())];
-        Self::start(&signatures, FILE_BYTES_MAX, "trap '' XFSZ; ulimit -f 64;").await
+        Self::start(&signatures, &sound_settings(FILE_BYTES_MAX), "trap '' XFSZ; ulimit -f 64;")
+            .await
     }
 
     /// `prelude` is run by the shell that then becomes the scanner.
-    async fn start(
-        signatures: &[(String, String)],
-        file_bytes_max: usize,
-        prelude: &str,
-    ) -> Option<Self> {
+    async fn start(signatures: &[(String, String)], lines: &str, prelude: &str) -> Option<Self> {
         let path = std::env::var("SKEP_TOOLS_PATH").unwrap_or_default() + ":/usr/sbin";
         let program = || {
             let mut command = Command::new("/bin/sh");
@@ -87,11 +96,9 @@ impl Clamd {
             let socket = folder.path().join("clamd.ctl").display().to_string();
             let settings = format!(
                 "Foreground yes\nDatabaseDirectory {}\nTCPAddr 127.0.0.1\nTCPSocket {}\n\
-                 MaxFileSize {file_bytes_max}\nStreamMaxLength {}\nAlertExceedsMax yes\n\
-                 AlertEncrypted yes\nLocalSocket {socket}\n",
+                 LocalSocket {socket}\n{lines}",
                 folder.path().display(),
                 free.port(),
-                2 * file_bytes_max
             );
             std::fs::write(&file, settings).expect("it is written");
             let process = program().arg("-c").arg(file).spawn().expect("clamd starts");

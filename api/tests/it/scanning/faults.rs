@@ -72,7 +72,7 @@ async fn a_faulty_scanner_passes_nothing_and_stops_nothing_else() {
     node.stop().await;
 }
 
-/// Answers a question at once, and calls a content clean once it gets a permit.
+/// Answers a question at once, and calls a large content clean once it gets a permit.
 async fn answer_slowly(socket: TcpStream, permits: Arc<Semaphore>) -> std::io::Result<()> {
     let mut socket = BufReader::new(socket);
     let mut command = Vec::new();
@@ -80,10 +80,13 @@ async fn answer_slowly(socket: TcpStream, permits: Arc<Semaphore>) -> std::io::R
     if command != b"zINSTREAM\0" {
         return socket.write_all(b"PONG\0").await;
     }
+    let mut bytes = Vec::new();
     while let length @ 1.. = socket.read_u32().await? {
-        socket.read_exact(&mut vec![0; length as usize]).await?;
+        (&mut socket).take(length.into()).read_to_end(&mut bytes).await?;
     }
-    permits.acquire().await.expect("it is open").forget();
+    if bytes.len() > 1 << 20 {
+        permits.acquire().await.expect("it is open").forget();
+    }
     socket.write_all(b"stream: OK\0").await
 }
 
@@ -95,8 +98,7 @@ async fn the_scan_of_a_large_file_goes_on_after_its_reader_is_put_off() {
     }
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
-    // The first permit is for the test of the settings.
-    let permits = Arc::new(Semaphore::new(1));
+    let permits = Arc::new(Semaphore::new(0));
     let shared = Arc::clone(&permits);
     let mut server = JoinSet::new();
     server.spawn(async move {
@@ -107,14 +109,19 @@ async fn the_scan_of_a_large_file_goes_on_after_its_reader_is_put_off() {
         }
     });
     let node = Node::start().await;
-    node.set_scanner(json!({"Enabled": true, "Address": address, "MaxBytes": PIECE})).await;
+    let settings = json!({
+        "Enabled": true, "Address": address, "MaxBytes": PIECE, "RefuseUnscannable": false,
+        "Force": true
+    });
+    node.set_scanner(settings).await;
     node.write("common-files/large", &"x".repeat(PIECE + 1)).await;
 
     let refusal = node.dav("GET", "/dav/common-files/large", &[], "").await;
     assert_eq!((refusal.status.as_u16(), refusal.header("retry-after")), (503, "10"));
     assert!(refusal.text().contains("still being scanned"), "{}", refusal.text());
-    permits.add_permits(2);
-    node.eventually("both pieces", async || permits.available_permits() == 0).await;
+    permits.add_permits(3);
+    node.eventually("the whole file and both pieces", async || permits.available_permits() == 0)
+        .await;
     assert!(node.read("common-files/large").await.is_ok(), "no further scan is needed");
     node.stop().await;
 }

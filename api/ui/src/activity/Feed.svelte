@@ -74,7 +74,7 @@
               </summary>{/if}
             {#if url && type === 'Block'}
               <p class="strong anywhere">
-                {t`${nameOf(actor)} blocked an infected file`}{@render when(updated)}
+                {t`${nameOf(actor)} blocked a file`}{@render when(updated)}
               </p>
               <a class="btn btn-s" href={url}>{t`Show blocked files`}</a>
             {:else if url}

@@ -936,7 +936,9 @@ export interface components {
             Path: string;
         };
         ScannerVersion: {
+            MaxFileBytes: number;
             Version: string;
+            Weakness: string;
         };
         ScanStatus: {
             Address: string;
@@ -944,9 +946,11 @@ export interface components {
             Error: string;
             Findings: components["schemas"]["ScanFinding"][];
             Incomplete: string[];
+            MaxFileBytes: number;
             ScanningAgain: string[];
             Unscannable: components["schemas"]["ScanFinding"][];
             Version: string;
+            Weakness: string;
         };
         ScrubStatus: {
             absent_shards: number;

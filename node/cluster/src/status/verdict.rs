@@ -127,7 +127,7 @@ mod tests {
         let remarks = "data_folder_on_zfs key_in_memory two_voters voters_crowded sole_replica \
             shared_file_system step_vetoed rebalance_needed profile_needs_zone one_copy \
             repair_queued quota_used_up quotas_omitted workspaces_overlap overlaps_omitted \
-            rule_on_file file_rules_omitted file_rules_unexamined";
+            rule_on_file file_rules_omitted file_rules_unexamined scanner_weak";
         let critical = "log_gone data_folder_full https_certificate_due old_node_running \
             not_served datasource_unavailable all_devices_full room_short files_unreadable \
             too_many_failures";

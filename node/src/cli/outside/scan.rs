@@ -11,8 +11,9 @@ use crate::cli::table::{Column, text};
 use crate::cli::{amount, output};
 
 const AFTER_HELP: &str = "\
-An infected file stays listed, but nobody can read it until it is released. While the scanner
-fails, uploads go on, and files that were never scanned cannot be read.
+A file that is infected, or that the scanner cannot read in full, stays listed, but nobody can read
+it until it is released. While the scanner fails, uploads go on, and files that were never scanned
+cannot be read.
 
 Examples:
   skep scan enable /run/clamav/clamd.ctl
@@ -42,7 +43,7 @@ pub(in crate::cli) struct ScanArguments {
 
 #[derive(Debug, Subcommand)]
 enum ScanCommand {
-    /// Tests a scanner and switches scanning on. Omitted settings stay as they are.
+    /// Tests a scanner's alerts and limits, and switches scanning on. Omitted settings stay.
     Enable {
         #[command(flatten)]
         target: RestTarget,
@@ -52,19 +53,19 @@ enum ScanCommand {
         /// The datasources that are not scanned, or none. At first it is buckets.
         #[arg(long, value_name = "DATASOURCES", value_delimiter = ',')]
         exempt: Option<Vec<String>>,
-        /// Larger files are scanned in pieces. Use at most clamd's MaxFileSize; at first, 25MiB.
+        /// The size of the pieces of a file that may pass although it is too large. At first 25MiB.
         #[arg(long, value_name = "SIZE", value_parser = amount::size)]
         max_size: Option<u64>,
-        /// The fate of files that reach a limit of clamd. At first they pass.
+        /// The fate of files that clamd cannot read in full. At first they are refused.
         #[arg(long, value_parser = ["pass", "refuse"])]
         unscannable: Option<String>,
-        /// Skips the test.
+        /// Skips the test, and accepts a scanner that lets files pass unread.
         #[arg(long)]
         force: bool,
     },
-    /// Switches scanning off. Infected files stay blocked.
+    /// Switches scanning off. Blocked files stay blocked.
     Disable(RestTarget),
-    /// Sends a harmless text to a scanner, and prints its version.
+    /// Tests a scanner with harmless samples, and prints its version and its limit.
     Test {
         #[command(flatten)]
         target: RestTarget,
@@ -109,21 +110,27 @@ pub(in crate::cli) fn run(arguments: ScanArguments) -> Result<(), CliError> {
             });
             let done = "virus scanning is on; older files are scanned when they are first read, \
                         or by `skep scan again`";
-            target.change("PUT /a/skep/scan", &settings, done)
+            target.change("PUT /a/skep/scan", &settings, done)?;
+            if !force && let Ok(status) = target.get("/a/skep/scan/status") {
+                print_abilities(&target, &status);
+            }
+            Ok(())
         }
         ScanCommand::Disable(target) => {
-            let done = "virus scanning is off; infected files stay blocked until they are released";
+            let done = "virus scanning is off; blocked files stay so until they are released";
             target.change("PUT /a/skep/scan", &json!({"Enabled": false}), done)
         }
         ScanCommand::Test { target, scanner } => {
             let scanner = json!({"Address": scanner.unwrap_or_default()});
             let answer = target.call("POST /a/skep/scan/test", &scanner)?;
             target.report(&answer, &format!("the scanner works: {}", text(&answer["Version"])));
+            print_abilities(&target, &answer);
             Ok(())
         }
         ScanCommand::Status(target) => {
             let status = target.get("/a/skep/scan/status")?;
             target.report(&status, &headline(&status));
+            print_abilities(&target, &status);
             if !target.json {
                 print_findings(&status);
             }
@@ -150,6 +157,18 @@ fn headline(status: &Value) -> String {
         _ if status["Enabled"] != true => "virus scanning is off".to_owned(),
         "" => format!("virus scanning is on, and {address} works: {}", text(&status["Version"])),
         error => format!("virus scanning is on, but {address} fails: {error}"),
+    }
+}
+
+fn print_abilities(target: &RestTarget, scanner: &Value) {
+    if target.json {
+        return;
+    }
+    if let Some(bytes @ 1..) = scanner["MaxFileBytes"].as_u64() {
+        output::line(format!("it reads files of up to {} whole", output::bytes(bytes)));
+    }
+    if let Some(weakness) = scanner["Weakness"].as_str().filter(|it| !it.is_empty()) {
+        output::note(&format!("files can pass unread, because the scanner {weakness}"));
     }
 }
 

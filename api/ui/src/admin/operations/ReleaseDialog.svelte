@@ -1,4 +1,4 @@
-<!-- Releases a blocked file that the lists lack, such as one that reaches a limit of the scanner. -->
+<!-- Releases a blocked file that the lists lack, because they show only the newest. -->
 <script lang="ts">
   import { t } from '../../language/language';
   import TextField from '../../ui/TextField.svelte';

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { get, post } from '../../core/api';
   import { liveResource } from '../../core/changes.svelte';
-  import { formatList, formatWhen } from '../../core/format';
+  import { formatBytes, formatList, formatWhen } from '../../core/format';
   import { openDialog, report, toast } from '../../core/overlays.svelte';
   import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
@@ -32,9 +32,14 @@
     return Object.fromEntries([...names, 'buckets'].map((name) => [name, name]));
   }
 
+  const unread = (weakness: string) => t`Files can pass unread, because the scanner ${weakness}`;
+
   const testConnection = (Address: string) =>
     report(t`The scanner doesn’t work`, async () => {
-      const { Version } = await post<Schema<'ScannerVersion'>>(`${PATH}/test`, { Address });
+      const { Version, Weakness } = await post<Schema<'ScannerVersion'>>(`${PATH}/test`, {
+        Address,
+      });
+      if (Weakness) throw new Error(unread(Weakness));
       toast(t`The scanner works: ${Version}`);
     });
 
@@ -87,7 +92,7 @@
 
 <Screen
   title={t`Virus scanning`}
-  subtitle={t`An infected file stays listed, but nobody can open it until you release it.`}
+  subtitle={t`A blocked file stays listed, but nobody can open it until you release it.`}
 >
   {#snippet actions()}
     {#if scanning.value?.Enabled}
@@ -102,6 +107,12 @@
           <State tone="bad" text={t`Unscanned files can’t be opened: ${status.Error}`} />
         {:else}<State tone="good" text={t`The scanner works: ${status.Version}`} />{/if}
       </p>
+      {#if status.MaxFileBytes}
+        <p>{t`It reads files of up to ${formatBytes(status.MaxFileBytes)} whole.`}</p>
+      {/if}
+      {#if status.Weakness}
+        <p class="anywhere"><State tone="warn" text={unread(status.Weakness)} /></p>
+      {/if}
       {#if status.ScanningAgain.length}
         <p>{t`Files are being scanned again in ${formatList(status.ScanningAgain)}.`}</p>
       {/if}
@@ -164,14 +175,14 @@
       </div>
       <AmountField
         label={t`Largest piece to scan`}
-        hint={t`Larger files are scanned in several pieces.`}
+        hint={t`A file that is too large for the scanner is scanned in pieces, if it may pass.`}
         unit="MB"
         placeholder=""
         bind:value={settings.MaxBytes}
       />
       <Checkbox
         label={t`Block files that can’t be scanned`}
-        hint={t`Otherwise the files that reach a limit of the scanner pass.`}
+        hint={t`Otherwise a file can pass although the scanner has not read all of it.`}
         bind:checked={settings.RefuseUnscannable}
       />
       <Checkboxes

@@ -52,7 +52,7 @@ fn enabled_scanner(transaction: &Transaction<'_>) -> Result<ScannerSettings, Sto
     settings.ok_or_else(|| invalid("virus scanning is off; enable it first"))
 }
 
-/// Stores verdicts. From level 5, the outcome counts the new findings.
+/// Stores verdicts. From level 5, the outcome counts the contents whose block it announces.
 pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutVerdicts) -> Result<Done, Stop> {
     if command.verdicts.len() > VERDICTS_MAX {
         return Err(invalid("the command has too many verdicts"));
@@ -69,7 +69,8 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutVerdicts) -> R
     Ok(done)
 }
 
-/// Returns true if the verdict is a new finding.
+/// Returns true if the verdict is a new finding or, from level 6, blocks a content for the first
+/// time.
 fn put_one(transaction: &mut Transaction<'_>, new: &NewVerdict) -> Result<bool, Stop> {
     let target = required(new.target.as_ref(), "target")?;
     let sent = required(new.verdict.as_ref(), "verdict")?;
@@ -84,7 +85,8 @@ fn put_one(transaction: &mut Transaction<'_>, new: &NewVerdict) -> Result<bool, 
     let stays = |was: &Verdict| was.is_final() || (was.round > sent.round && !is_infected);
     let is_rechecked = |was: &&Verdict| target.rechecks != 0 && was.stamp == target.rechecks;
     let rechecked = record.verdict.as_deref().filter(is_rechecked).cloned();
-    let cleared = rechecked.clone().filter(|was| was.blocks() && sent.kind() == VerdictKind::Clean);
+    let is_harmless = matches!(sent.kind(), VerdictKind::Clean | VerdictKind::PartlyRead);
+    let cleared = rechecked.clone().filter(|was| was.blocks() && is_harmless);
     let file = InfectedRecord { entry: target.entry.clone(), author: target.author.clone() };
     if cleared.is_none() && record.verdict.as_deref().is_some_and(stays) {
         // The kind stays, because an ordinary scan could lift any other.
@@ -102,21 +104,21 @@ fn put_one(transaction: &mut Transaction<'_>, new: &NewVerdict) -> Result<bool, 
         }
         return Ok(false);
     }
+    let is_newly_withheld = transaction.level() >= Level::SIX
+        && sent.kind() == VerdictKind::Withheld
+        && !record.verdict.as_deref().is_some_and(Verdict::blocks);
     let stamp = transaction.stamp();
     verdict::put(transaction, content, record, Verdict { stamp, ..sent.clone() }, &file);
     if let Some(was) = cleared {
         let detail = format!("{} in content {}", was.reason, content.0);
         write_audit_line(transaction, "clear-file", &file, detail)?;
     }
-    if !is_infected {
+    if is_infected {
+        let detail = format!("{} in content {}", sent.reason, content.0);
+        write_audit_line(transaction, "find-virus", &file, detail)?;
+    } else if !is_newly_withheld {
         return Ok(false);
     }
-    write_audit_line(
-        transaction,
-        "find-virus",
-        &file,
-        format!("{} in content {}", sent.reason, content.0),
-    )?;
     if let Ok(author) = RecordId::try_from(target.author.as_ref()) {
         let kind = NoticeKind::Infected.into();
         let notice = NoticeRecord { kind, entry: file.entry, stamp, ..NoticeRecord::default() };
@@ -136,6 +138,7 @@ pub(crate) fn release(transaction: &mut Transaction<'_>, content: u64) -> Result
         }
         VerdictKind::Released => return Ok(Done::default()),
         VerdictKind::Infected
+        | VerdictKind::PartlyRead
         | VerdictKind::Unscannable
         | VerdictKind::TooLarge
         | VerdictKind::Withheld => {}

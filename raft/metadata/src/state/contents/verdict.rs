@@ -40,16 +40,25 @@ impl Verdict {
 }
 
 impl ScannerSettings {
-    /// Returns true if a content of this size has no verdict, or an outdated one.
+    /// Returns true if these settings withhold a content for which a scan ends with this verdict.
+    #[must_use]
+    pub fn refuses(&self, verdict: &Verdict) -> bool {
+        (verdict.kind() == VerdictKind::Unscannable && self.refuses_unscannable)
+            || (verdict.kind() == VerdictKind::PartlyRead && self.refuses_partly_read)
+    }
+
+    /// Returns true if a content of this size has no verdict, or an outdated one. A verdict that
+    /// these settings refuse is outdated, so that its content is withheld, listed and announced.
     #[must_use]
     pub fn wants_scan(&self, size: u64, verdict: Option<&Verdict>) -> bool {
         let is_outdated = |verdict: &Verdict| match verdict.kind() {
-            VerdictKind::TooLarge => size <= self.bytes_max || verdict.round < self.round,
+            VerdictKind::TooLarge => true,
             VerdictKind::Infected | VerdictKind::Released => false,
             VerdictKind::Clean
+            | VerdictKind::PartlyRead
             | VerdictKind::Unscannable
             | VerdictKind::Withheld
-            | VerdictKind::Unspecified => verdict.round < self.round,
+            | VerdictKind::Unspecified => verdict.round < self.round || self.refuses(verdict),
         };
         size > 0 && verdict.is_none_or(is_outdated)
     }

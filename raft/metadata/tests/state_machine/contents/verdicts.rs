@@ -103,6 +103,41 @@ fn only_a_clean_recheck_of_the_same_finding_lifts_it() {
 }
 
 #[test]
+fn a_withheld_content_is_announced_once_from_level_6() {
+    use VerdictKind::{Infected, Unscannable, Withheld};
+    for (level, expected) in [(Level::FIVE, [0, 0, 0, 1]), (Level::SIX, [0, 1, 0, 1])] {
+        let mut group = Group::datasource_at(level);
+        group.put("a", b"text").unwrap();
+        let question = query::What::DueScans(ScannerSettings::default());
+        let answer::What::DueScans(due) = group.query(question) else { panic!("no targets") };
+        let announced = [Unscannable, Withheld, Withheld, Infected].map(|kind| {
+            let target = due.targets.first().cloned();
+            let verdicts = vec![NewVerdict { target, verdict: Some(verdict(kind, 0)) }];
+            let put = PutVerdicts { verdicts, progress: None };
+            group.content(What::PutVerdicts(put)).unwrap().count
+        });
+        assert_eq!(announced, expected);
+    }
+}
+
+#[test]
+fn a_verdict_is_outdated_if_no_scan_gave_it_or_the_settings_refuse_it() {
+    use VerdictKind::{Clean, PartlyRead, TooLarge, Unscannable, Withheld};
+    let pass = ScannerSettings { bytes_max: 1, ..ScannerSettings::default() };
+    let upgraded = ScannerSettings { refuses_unscannable: true, ..pass.clone() };
+    let refuse = ScannerSettings { refuses_partly_read: true, ..upgraded.clone() };
+    for (settings, expected) in [
+        (pass, &[TooLarge][..]),
+        (upgraded, &[TooLarge, Unscannable][..]),
+        (refuse, &[TooLarge, Unscannable, PartlyRead][..]),
+    ] {
+        let mut kinds = vec![Clean, Withheld, TooLarge, Unscannable, PartlyRead];
+        kinds.retain(|kind| settings.wants_scan(2, Some(&verdict(*kind, 0))));
+        assert_eq!(kinds, expected);
+    }
+}
+
+#[test]
 fn a_freed_content_leaves_the_list_of_infected_ones() {
     let chunks = ChunkList { chunks: vec![stored(1, 10_000, 1, 1_000_000)] };
     for (size, from) in
@@ -144,7 +179,7 @@ fn saving_the_settings_keeps_their_round() {
         bytes_max: 1,
         refuses_unscannable: true,
         round: 9,
-        recheck_round: 0,
+        ..ScannerSettings::default()
     };
     let put = || cluster_command::What::PutScanner(settings.clone());
     for what in [put(), again(), put()] {
