@@ -3,6 +3,7 @@
 //!
 //! Invariants:
 //! - Nobody else's change is lost, and nothing is deleted permanently.
+//! - Each file that stays overwritten or deleted is counted in the report.
 //! - A move between workspaces is named and left alone.
 //! - It gives no new right, no new reader without consent, and names no hidden entry.
 //! - The period is fixed at the start. Each step guards only its own entry and places.
@@ -12,10 +13,12 @@ pub(crate) mod authors;
 mod job;
 mod limits;
 pub(crate) mod report;
+mod ruins;
 mod selection;
 mod workspaces;
 
 use serde::{Deserialize, Serialize};
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{JobRecord, UndoPass};
 use skep_ports::error_code::{ErrorCode, Failure};
 use utoipa::ToSchema;
@@ -41,9 +44,11 @@ pub(crate) struct UndoRequest {
     since: String,
     /// Its end. Send that of the preview. If empty, it is now.
     until: String,
+    /// Adds a second undo from this time, which mends ruined files. Send that of a report.
+    mend_since: String,
     /// Limits the undo to a workspace or folder.
     path: String,
-    /// Moves the author's new entries to the recycle bin.
+    /// Moves the author's new entries to the recycle bin, except the ruined ones.
     recycle_new: bool,
     /// Allows new readers, such as those of cells and links that were created since.
     into_shares: bool,
@@ -61,6 +66,12 @@ struct UndoParameters {
     into_shares: bool,
     even_if_frozen: bool,
     dry_run: bool,
+    /// The start of the second undo.
+    #[serde(default)]
+    mend_since: Option<u64>,
+    /// False if a node of a release that names no ruins may plan or run the job.
+    #[serde(default)]
+    names_ruins: bool,
 }
 
 impl UndoParameters {
@@ -80,6 +91,7 @@ pub(crate) async fn start(caller: &Caller, request: UndoRequest) -> Result<UndoR
             "EvenIfFrozen: only the operator can do this",
         ));
     }
+    let mend_since = mend_since(&request, &selection)?;
     let workspaces = UndoWorkspaces::find(caller.view(), caller.who(), &selection)?;
     let mut last_stamp = 0;
     for datasource in workspaces.datasources() {
@@ -90,6 +102,8 @@ pub(crate) async fn start(caller: &Caller, request: UndoRequest) -> Result<UndoR
         last_stamp = stamp.max(last_stamp);
     }
     instant::check_past(selection.since, service.now_micros().max(last_stamp))?;
+    instant::check_past(mend_since.unwrap_or(0), service.now_micros().max(last_stamp))
+        .map_err(|failure| failure.at("MendSince"))?;
     selection.until = selection.until.min(last_stamp).max(selection.since);
     let verb = if request.dry_run { "Previewing the undo of" } else { "Undoing" };
     let label = format!("{verb} changes since {}", instant::show(selection.since));
@@ -100,11 +114,26 @@ pub(crate) async fn start(caller: &Caller, request: UndoRequest) -> Result<UndoR
         into_shares: request.into_shares,
         even_if_frozen: request.even_if_frozen,
         dry_run: request.dry_run,
+        mend_since,
+        names_ruins: service.metadata().level() >= Level::SIX,
     };
     let parameters_json = serde_json::to_string(&parameters).map_err(unreadable)?;
     let job =
         undo_job::queue(service, proof, label, parameters_json.clone(), caller.context()).await?;
     UndoReport::of(caller, &JobRecord { parameters_json, ..job })
+}
+
+fn mend_since(request: &UndoRequest, selection: &UndoSelection) -> Result<Option<u64>, Failure> {
+    if request.mend_since.is_empty() {
+        return Ok(None);
+    }
+    let stamp = instant::parse(&request.mend_since).map_err(|failure| failure.at("MendSince"))?;
+    if !(selection.since..=selection.until).contains(&stamp) {
+        let why =
+            "MendSince: it must lie between Since and Until; send that of this undo's preview";
+        return Err(Failure::new(ErrorCode::BadRequest, why));
+    }
+    Ok(Some(stamp))
 }
 
 fn unreadable(error: serde_json::Error) -> Failure {

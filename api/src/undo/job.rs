@@ -15,7 +15,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::DatasourceId;
 use skep_ports::error_code::{ErrorCode, Failure};
 
-use super::report::{UndoCheckpoint, UndoPhase};
+use super::report::{UndoCheckpoint, UndoPhase, UndoRound};
 use super::workspaces::UndoWorkspaces;
 use super::{UndoParameters, limits, unreadable};
 use crate::auth::authenticator::SignedIn;
@@ -74,7 +74,9 @@ impl<'a> UndoRun<'a> {
     async fn resume(running: &'a ClaimedJob) -> Result<Self, Failure> {
         let parameters = UndoParameters::of(&running.job)?;
         let mut checkpoint = UndoCheckpoint::of(&running.job)?;
-        if parameters.dry_run && checkpoint.phase == UndoPhase::Check {
+        if parameters.dry_run
+            && (checkpoint.round, checkpoint.phase) == (UndoRound::First, UndoPhase::Check)
+        {
             checkpoint.phase = UndoPhase::Returns;
         }
         let view = running.service().metadata().system(running.context().deadline()).await?;
@@ -92,7 +94,16 @@ impl<'a> UndoRun<'a> {
     }
 
     fn is_preview(&self) -> bool {
-        self.parameters.dry_run || self.checkpoint.phase == UndoPhase::Check
+        self.parameters.dry_run
+            || self.checkpoint.phase == UndoPhase::Check
+            || self.checkpoint.round == UndoRound::Census
+    }
+
+    /// Returns the start of the period of the present round.
+    fn since(&self) -> u64 {
+        let second =
+            self.parameters.mend_since.filter(|_| self.checkpoint.round == UndoRound::Mend);
+        second.unwrap_or(self.parameters.selection.since)
     }
 
     async fn finish(&mut self) -> Result<(), Failure> {
@@ -103,19 +114,7 @@ impl<'a> UndoRun<'a> {
                 .into_iter()
                 .find(|it| it.0 >= self.checkpoint.datasource);
             let Some(datasource) = next else {
-                self.checkpoint.datasource = 0;
-                self.checkpoint.cursor = None;
-                self.checkpoint.phase = match self.checkpoint.phase {
-                    UndoPhase::Check => UndoPhase::Returns,
-                    UndoPhase::Returns if self.checkpoint.has_deferred => UndoPhase::Bins,
-                    UndoPhase::Returns | UndoPhase::Bins if self.parameters.recycle_new => {
-                        UndoPhase::Removals
-                    }
-                    UndoPhase::Returns
-                    | UndoPhase::Bins
-                    | UndoPhase::Removals
-                    | UndoPhase::Done => UndoPhase::Done,
-                };
+                self.checkpoint.begin_next_pass(&self.parameters);
                 if !self.is_preview() && self.checkpoint.phase == UndoPhase::Returns {
                     self.store()?;
                     self.running.save().await?;
@@ -145,6 +144,7 @@ impl<'a> UndoRun<'a> {
         };
         let question = UndoQuery {
             cursor: self.checkpoint.cursor.map(|(index, sub)| UndoCursor { index, sub }),
+            since: self.since(),
             limit: self.page_changes,
             is_preview: self.is_preview(),
             ..self.parameters.selection.query(pass)
@@ -168,6 +168,9 @@ impl<'a> UndoRun<'a> {
                 let path = self.workspaces.shown(datasource, step.path.as_ref());
                 self.checkpoint.tally.add_step(step, path);
             }
+        }
+        if self.checkpoint.round == UndoRound::Census {
+            page.steps.clear();
         }
         if !page.steps.is_empty() {
             if !self.parameters.dry_run && !self.parameters.even_if_frozen {
@@ -210,7 +213,7 @@ impl<'a> UndoRun<'a> {
         }
         for step in page.steps.drain(..) {
             let path = self.workspaces.shown(datasource, step.path.as_ref());
-            self.checkpoint.tally.add_conflict(UndoObstacle::Refused, path, None);
+            self.checkpoint.add_conflict(UndoObstacle::Refused, path, None);
         }
         Ok(())
     }
@@ -237,7 +240,7 @@ impl<'a> UndoRun<'a> {
         page: &UndoPage,
     ) -> Result<bool, Failure> {
         let Some(readers) = page.readers.as_deref() else { return Ok(true) };
-        match check_consent(view, place, readers, self.parameters.selection.since) {
+        match check_consent(view, place, readers, self.since()) {
             Err(failure) if failure.code == ErrorCode::IntoShares => Ok(true),
             other => other.map(|()| false),
         }
@@ -290,11 +293,7 @@ impl<'a> UndoRun<'a> {
             _ => {
                 let path = page.steps.pop().and_then(|step| step.path);
                 let path = self.workspaces.shown(datasource, path.as_ref());
-                self.checkpoint.tally.add_conflict(
-                    UndoObstacle::Refused,
-                    path,
-                    Some(&failure.detail),
-                );
+                self.checkpoint.add_conflict(UndoObstacle::Refused, path, Some(&failure.detail));
                 page.steps.clear();
                 page.next = page.past_steps;
                 return Ok(NextStep::Advance);
@@ -320,9 +319,15 @@ impl<'a> UndoRun<'a> {
             }
             for skip in &page.skips {
                 let path = self.workspaces.shown(datasource, skip.path.as_ref());
-                checkpoint.tally.add_conflict(skip.obstacle(), path, None);
+                checkpoint.add_conflict(skip.obstacle(), path, None);
             }
-            checkpoint.tally.created += page.created;
+            for ruin in &page.ruins {
+                let path = self.workspaces.shown(datasource, ruin.path.as_ref());
+                checkpoint.add_ruin(&self.parameters, ruin, path);
+            }
+            if checkpoint.round == UndoRound::First {
+                checkpoint.tally.created += page.created;
+            }
             checkpoint.has_deferred |= page.has_deferred;
         }
         checkpoint.cursor = page.next.map(|next| (next.index, next.sub));

@@ -2,11 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{
-    Credential, CredentialKind, JobRecord, JobState, UndoObstacle, UndoStep,
+    Credential, CredentialKind, JobRecord, JobState, UndoObstacle, UndoRuin, UndoStep,
 };
 use skep_ports::error_code::Failure;
 use utoipa::ToSchema;
 
+use super::ruins::{RuinTally, RuinedFile};
 use super::{UndoParameters, limits, unreadable};
 use crate::app::Caller;
 use crate::service::jobs::undo_job::{JobPosition, is_undo};
@@ -37,7 +38,7 @@ pub(crate) struct UndoReport {
     reverted: u32,
     moved_back: u32,
     recycled: u32,
-    /// The number of the author's new entries.
+    /// The number of the author's new entries, without the ruined ones.
     created: u32,
     /// True if the undo gives something new readers, and so needs `IntoShares`.
     needs_consent: bool,
@@ -46,6 +47,16 @@ pub(crate) struct UndoReport {
     conflict_count: u32,
     /// The first entries that are left as they are.
     conflicts: Vec<UndoConflict>,
+    /// The number of files that the author has created in the period, and that stay overwritten
+    /// or deleted.
+    ruined_count: u32,
+    /// The first of them.
+    ruined: Vec<RuinedFile>,
+    /// False if the undo began during the upgrade from 0.4.0, whose nodes miss such files.
+    ruined_complete: bool,
+    /// The start of a second undo that mends ruined files, or an empty string. Send it with the
+    /// same request.
+    mend_since: String,
 }
 
 /// An entry that an undo changes.
@@ -74,12 +85,15 @@ impl UndoReport {
         if !is_undo(job) {
             return Err(Failure::not_found(&job_name(job)));
         }
-        let UndoParameters { selection, dry_run, .. } = UndoParameters::of(job)?;
-        let mut tally = UndoCheckpoint::of(job)?.tally;
+        let UndoParameters { selection, dry_run, mend_since, names_ruins, .. } =
+            UndoParameters::of(job)?;
+        let UndoCheckpoint { phase, mut tally, .. } = UndoCheckpoint::of(job)?;
+        let offer = tally.ruins.largest_burst(mend_since).filter(|_| phase == UndoPhase::Done);
         let is_starter = !selection.by_operator && job.user == caller.user().0.as_slice();
         if !is_starter && !caller.who().is_operator() {
             tally.changes.clear();
             tally.conflicts.clear();
+            tally.ruins.named.clear();
         }
         let small = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
         Ok(Self {
@@ -107,6 +121,10 @@ impl UndoReport {
             changes: tally.changes,
             conflict_count: small(tally.conflict_count),
             conflicts: tally.conflicts,
+            ruined_count: small(tally.ruins.count),
+            ruined: tally.ruins.named,
+            ruined_complete: names_ruins,
+            mend_since: offer.map(instant::show).unwrap_or_default(),
         })
     }
 }
@@ -124,10 +142,22 @@ pub(super) enum UndoPhase {
     Done,
 }
 
+/// The undo to which a pass belongs. Only a job with `MendSince` has more than the first.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum UndoRound {
+    #[default]
+    First,
+    /// The second undo. It reports no conflicts, because it meets those of the first again.
+    Mend,
+    /// A preview of the first undo, which finds the files that are still ruined.
+    Census,
+}
+
 /// This is a stored format, so fields may only be added.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct UndoCheckpoint {
+    pub(super) round: UndoRound,
     pub(super) phase: UndoPhase,
     /// The phase has finished the datasources with lower ids.
     pub(super) datasource: u64,
@@ -149,6 +179,63 @@ impl UndoCheckpoint {
             .map_err(unreadable)?
             .unwrap_or_default())
     }
+
+    /// Moves to the start of the next pass. Both undos are checked before the first change.
+    pub(super) fn begin_next_pass(&mut self, parameters: &UndoParameters) {
+        use UndoPhase::{Bins, Check, Done, Removals, Returns};
+        use UndoRound::{Census, First, Mend};
+        let mends = parameters.mend_since.is_some();
+        self.datasource = 0;
+        self.cursor = None;
+        (self.round, self.phase) = match (self.round, self.phase) {
+            (First, Check) if mends => (Mend, Check),
+            (Mend, Check) if parameters.dry_run => (Mend, Done),
+            (_, Check) => (First, Returns),
+            (First | Mend, Returns) if self.has_deferred => (self.round, Bins),
+            (First, Returns | Bins) if parameters.recycle_new => (First, Removals),
+            (First, _) if mends && parameters.dry_run => (Mend, Check),
+            (First, _) if mends => (Mend, Returns),
+            (Mend, _) => (Census, Returns),
+            (First | Census, _) => (self.round, Done),
+        };
+    }
+
+    /// Counts a conflict of the first undo. `detail` replaces the obstacle's usual message.
+    pub(super) fn add_conflict(
+        &mut self,
+        obstacle: UndoObstacle,
+        path: Option<String>,
+        detail: Option<&str>,
+    ) {
+        if self.round == UndoRound::First {
+            self.tally.add_conflict(obstacle, path, detail);
+        }
+    }
+
+    /// Counts a ruin in the last round that meets it. A dry run foresees the second undo.
+    pub(super) fn add_ruin(
+        &mut self,
+        parameters: &UndoParameters,
+        ruin: &UndoRuin,
+        path: Option<String>,
+    ) {
+        let mut losses = ruin.losses.as_slice();
+        match (self.round, parameters.mend_since) {
+            (UndoRound::First, None) | (UndoRound::Census, _) => {}
+            (UndoRound::First, Some(since)) if parameters.dry_run => {
+                let is_mended = !ruin.is_overtaken
+                    && ruin.appeared_at < since
+                    && losses.last().is_some_and(|last| *last >= since);
+                if is_mended {
+                    let step = UndoStep { is_undeletion: ruin.is_deleted, ..UndoStep::default() };
+                    self.tally.add_step(&step, path.clone());
+                    losses = losses.split_at(losses.partition_point(|it| *it < since)).0;
+                }
+            }
+            (UndoRound::First | UndoRound::Mend, _) => return,
+        }
+        self.tally.ruins.add(ruin, losses, path);
+    }
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -165,6 +252,7 @@ pub(super) struct UndoTally {
     conflict_count: u64,
     conflicts: Vec<UndoConflict>,
     conflicts_bytes: usize,
+    ruins: RuinTally,
 }
 
 impl UndoTally {
@@ -188,13 +276,7 @@ impl UndoTally {
         }
     }
 
-    /// Counts a conflict. `detail` replaces the obstacle's usual message.
-    pub(super) fn add_conflict(
-        &mut self,
-        obstacle: UndoObstacle,
-        path: Option<String>,
-        detail: Option<&str>,
-    ) {
+    fn add_conflict(&mut self, obstacle: UndoObstacle, path: Option<String>, detail: Option<&str>) {
         self.conflict_count += 1;
         let Some(path) = path.filter(|_| self.conflicts_bytes < limits::NAMED_CONFLICTS_BYTES)
         else {
@@ -234,9 +316,13 @@ impl UndoTally {
 
     pub(super) fn summary(&self) -> String {
         let Self { undeleted, reverted, moved_back, recycled, conflict_count, .. } = self;
+        let ruined = match self.ruins.count {
+            0 => String::new(),
+            count => format!(", {count} left ruined"),
+        };
         format!(
             "{undeleted} undeleted, {reverted} reverted, {moved_back} moved back, \
-             {recycled} recycled, {conflict_count} in conflict"
+             {recycled} recycled, {conflict_count} in conflict{ruined}"
         )
     }
 }

@@ -67,6 +67,62 @@ test('a colleague’s changes in a folder are undone, and so is that undo @long'
   await expect.poll(async () => String(await ana.get(file))).toBe('wrong');
 });
 
+test('one confirmation from the notice also mends the author’s own files @long', async ({
+  page,
+  admin,
+}) => {
+  const ana = await admin.createUser('Ana');
+  const bob = await admin.createUser('Bob');
+  const folder = `common-files/${unique('laptop')}`;
+  // The loss of twenty files of a colleague raises the notice.
+  const older = Array.from({ length: 20 }, (_, at) => `${folder}/${at}.txt`);
+  const own = [`${folder}/own.txt`, `${folder}/gone.txt`];
+  await bob.mkdir(folder);
+  for (const file of older) await bob.put(file, 'good');
+  for (const file of own) await ana.put(file, 'good');
+  await ana.put(`${own[1]}.locked`, 'scrambled');
+  await ana.send('DELETE', `/dav/${own[1]}`);
+  for (const file of [own[0], ...older]) await ana.put(file, 'scrambled');
+
+  await signIn(page, ana, '/activity');
+  await page.getByRole('link', { name: 'Review and undo…' }).click();
+  const mend = page.getByRole('checkbox', { name: 'Also mend the new files' });
+  const ruined = page.getByRole('list', { name: 'Ruined files' }).getByRole('listitem');
+  await expect(figure(page, 'Earlier content')).toHaveText('21');
+  await expect(figure(page, 'Brought back')).toHaveText('1');
+  await inspect(page, 'undo-with-mending');
+  await mend.uncheck();
+  await expect(ruined).toHaveText([/own\.txt.*overwritten/s, /gone\.txt.*deleted/s]);
+  await mend.check();
+  await expect(figure(page, 'Brought back')).toHaveText('1');
+  await press(page, 'Undo these changes');
+  await expect(page.getByText('The undo is finished.')).toBeVisible();
+  for (const file of [...own, ...older]) expect(String(await ana.get(file))).toBe('good');
+});
+
+test('an undo that leaves a file ruined says so, and leads to the second @long', async ({
+  page,
+  admin,
+}) => {
+  const ana = await admin.createUser('Ana');
+  await ana.put('personal-files/old.txt', 'good');
+  const since = new Date().toISOString();
+  await ana.put('personal-files/new.txt', 'good');
+  for (const name of ['new', 'old']) await ana.put(`personal-files/${name}.txt`, 'scrambled');
+  await signIn(page, ana, `/activity/undo?by=${ana.login}&since=${since}`);
+  await press(page, 'Undo these changes');
+  await expect(page.getByText('The undo has left 1 file overwritten or deleted.')).toBeVisible();
+  await inspect(page, 'undo-ruined');
+  await page.getByRole('link', { name: 'Mend these files…' }).click();
+  const mend = page.getByRole('checkbox', { name: 'Also mend the new files' });
+  await mend.uncheck();
+  await expect(page.getByText('Only a second undo can mend the files below.')).toBeVisible();
+  await mend.check();
+  await press(page, 'Undo these changes');
+  await expect(page.getByText('The undo is finished.')).toBeVisible();
+  expect(String(await ana.get('personal-files/new.txt'))).toBe('good');
+});
+
 test('a token is muted and unmuted @long', async ({ page, admin }) => {
   const ana = await admin.createUser('Ana');
   await ana.call('POST', '/a/auth/token/personal', { Label: 'Mirror' });

@@ -147,13 +147,22 @@ async fn an_undo_names_revoked_devices(operator: &Operator) {
     let made = operator.json("token create --user dan");
     let device = operator.0.client(0).signed_in_as("dan", text(&made["secret"]));
     device.put("/common-files/undone.txt", Bytes::from("a")).await;
+    device.put("/common-files/undone.txt", Bytes::from("b")).await;
     operator.run(&format!("token delete {}", text(&made["id"])));
     let credential = format!("token:{}", text(&made["id"]));
     for line in ["undo --by dan --since 1h --dry-run", "undo --since 1h --dry-run"] {
         operator.shows(line, &["dan", &credential]);
     }
-    let undone = operator.0.skep(0, &["undo", "--by", "dan", "--since", "1h", "--dry-run"]);
-    assert!(undone.err.contains("stay deleted"), "the undo names its limit: {}", undone.err);
+    let undo = "undo --by dan --since 1h";
+    let printed = operator.run(undo);
+    for words in ["1 left ruined", "common-files/undone.txt", "to mend them: skep undo --by dan"] {
+        assert!(printed.contains(words), "{printed}");
+    }
+    let report = operator.json(undo);
+    assert_eq!(report["ruined"][0]["reason"], "Overwritten", "{report}");
+    let mend = text(&report["mend_command"]).strip_prefix("skep ").expect("a command");
+    let mended = operator.json(mend);
+    assert_eq!([&mended["reverted"], &mended["ruined_count"]], [1, 0], "{mended}");
 }
 
 fn guesses_are_refused(operator: &Operator) {

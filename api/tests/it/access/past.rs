@@ -17,3 +17,4 @@ mod reused_names;
 mod stand_ins;
 mod undeleting;
 pub(crate) mod undoing;
+mod undoing_own_files;

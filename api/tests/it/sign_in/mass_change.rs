@@ -68,6 +68,7 @@ async fn a_mass_change_is_announced_once_to_its_author_and_the_administrators() 
     let link = link_in(&mails[0]);
     let token = text_of(&token_id(&node, &ana).await);
     assert!(link.starts_with(&format!("/activity/undo?by=ana&credential=token:{token}&")));
+    assert!(link.ends_with("&mend=1"), "{link}");
     assert_eq!(inbox(&node, &ana, "/url").await, [link]);
     node.stop().await;
 }

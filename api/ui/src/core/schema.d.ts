@@ -912,6 +912,12 @@ export interface components {
             limiting_zones: string[];
             with_parity_bytes: number;
         };
+        RuinedFile: {
+            LostAt: string;
+            Message: string;
+            Path: string;
+            Reason: string;
+        };
         RunningBackupStatus: {
             done_bytes: number;
             step: string;
@@ -1456,12 +1462,16 @@ export interface components {
             DryRun: boolean;
             ErrorCode: string;
             Id: string;
+            MendSince: string;
             Message: string;
             MovedBack: number;
             NeedsConsent: boolean;
             Progress: number;
             Recycled: number;
             Reverted: number;
+            Ruined: components["schemas"]["RuinedFile"][];
+            RuinedComplete: boolean;
+            RuinedCount: number;
             Since: string;
             Status: string;
             Undeleted: number;

@@ -121,7 +121,11 @@
               <Icon name="right" small />
             </a>
           </li>
-        {:else}<li class="soft">{t`There is nothing to undo. Try an earlier time.`}</li>{/each}
+        {:else}
+          {#if Complete}<li class="soft">
+              {t`There is nothing to undo. Try an earlier time.`}
+            </li>{/if}
+        {/each}
       </ul>
       {#if !Complete}<p class="small soft">
           {t`This list covers only the newest changes. A preview covers all.`}

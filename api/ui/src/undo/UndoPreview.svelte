@@ -1,6 +1,6 @@
 <script lang="ts">
   import { del, get, pause } from '../core/api';
-  import { plural } from '../core/format';
+  import { formatDate, formatExactTime, plural } from '../core/format';
   import { confirm, openDialog, report } from '../core/overlays.svelte';
   import { resource } from '../core/resource.svelte';
   import { navigate } from '../core/router.svelte';
@@ -26,6 +26,7 @@
 
   const TYPING_PAUSE_MS = 300;
   let recyclesNew = $state(false);
+  let mends = $derived(Boolean(choice.mend));
   let isStarting = $state(false);
   const request = $derived({
     By: choice.by,
@@ -37,10 +38,30 @@
   });
   const preview = resource(async (signal) => {
     const wanted = request;
+    const isMendWanted = mends;
     await pause(TYPING_PAUSE_MS);
     signal.throwIfAborted();
-    return previewUndo(wanted, signal);
+    const first = await previewUndo(wanted, signal);
+    const { Until, MendSince } = first;
+    if (!isMendWanted || !MendSince) return { first, plan: first, period: { Until } };
+    const period = { Until, MendSince };
+    return { first, plan: await previewUndo({ ...wanted, ...period }, signal), period };
   });
+
+  /** Says why an undo would change nothing, and what helps instead. */
+  function whyNothing(plan: UndoReport) {
+    if (plan.MendSince) return t`Only a second undo can mend the files below.`;
+    if (plan.ConflictCount || plan.RuinedCount)
+      return t`Nothing can be undone, for the reasons below.`;
+    if (plan.Created || !plan.RuinedComplete)
+      return t`No older item was changed in this period. To take back changes to a new one, choose a time after it was added.`;
+    return t`There is nothing to undo. Try an earlier time.`;
+  }
+
+  function moment(instant: string) {
+    const seconds = Date.parse(instant) / 1000;
+    return `${formatDate(seconds)}, ${formatExactTime(seconds)}`;
+  }
 
   const sessions = resource((signal) => get<Schema<'SessionList'>>('/a/skep/sessions', { signal }));
   const ownSession = $derived(sessions.value?.Sessions.find(({ Current }) => Current)?.Uuid);
@@ -71,8 +92,8 @@
     });
   }
 
-  async function start({ Until, NeedsConsent }: UndoReport) {
-    const previewed = { ...request, Until, IntoShares: NeedsConsent };
+  async function start({ NeedsConsent }: UndoReport, period: object) {
+    const previewed = { ...request, ...period, IntoShares: NeedsConsent };
     const question = {
       title: t`Undo changes`,
       text: t`This puts contents where more people can see them, such as a cell or link that was created later.`,
@@ -83,7 +104,7 @@
     isStarting = true;
     await report(t`That couldn't be undone`, async () => {
       const { Id } = await startUndo(previewed);
-      navigate(undoUrl({ ...choice, job: Id }));
+      navigate(undoUrl({ ...choice, mend: mends ? '1' : '', job: Id }));
     });
     isStarting = false;
   }
@@ -104,16 +125,19 @@
 <h2>{t`Preview`}</h2>
 <p class="soft" role="status">
   {#if preview.loading}{t`Looking through the changes…`}
-  {:else if !preview.error && preview.value && !hasChanges(preview.value)}
-    {preview.value.ConflictCount
-      ? t`Nothing can be undone, for the reasons below.`
-      : t`There is nothing to undo. Try an earlier time.`}
+  {:else if !preview.error && preview.value && !hasChanges(preview.value.plan)}
+    {whyNothing(preview.value.plan)}
   {:else}{t`Nothing has been changed yet.`}{/if}
 </p>
 {#if preview.error}<Problem error={preview.error} retry={preview.refresh} />
 {:else if preview.value}
-  {const plan = $derived(preview.value)}
+  {const { first, plan, period } = $derived(preview.value)}
   <UndoSummary report={plan} isStale={preview.loading}>
+    {#if first.MendSince}<Checkbox
+        label={t`Also mend the new files that were overwritten or deleted`}
+        hint={t`This concerns ${plural(first.RuinedCount, 'file')}. A second undo returns to the state of ${moment(first.MendSince)}, and mends those that were whole then.`}
+        bind:checked={mends}
+      />{/if}
     {#if (plan.Created || recyclesNew) && !choice.credential?.startsWith('undo:')}<Checkbox
         label={t`Also remove the new files`}
         hint={plural(plan.Created, 'item')}
@@ -123,7 +147,7 @@
       <button
         class="btn btn-main"
         disabled={preview.loading || isStarting || !hasChanges(plan)}
-        onclick={() => start(plan)}
+        onclick={() => start(plan, period)}
       >
         <Icon name="undo" />{t`Undo these changes`}
       </button>

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { plural } from '../core/format';
   import { report } from '../core/overlays.svelte';
   import { resource } from '../core/resource.svelte';
   import { folderUrl } from '../core/router.svelte';
@@ -27,11 +28,13 @@
 <Loaded resource={job}>
   {#snippet children(undo: UndoReport)}
     {const isDone = $derived(undo.Status === 'Finished')}
-    {const mood = $derived(isRunning(undo) ? '' : isDone ? 'good' : 'warn')}
+    {const mood = $derived(isRunning(undo) ? '' : isDone && !undo.RuinedCount ? 'good' : 'warn')}
     <p class={['note', mood && `is-${mood}`]} role="status">
       <Icon name={mood || 'undo'} class={mood && `is-${mood}`} />
       <span class="grow anywhere">
         {#if isRunning(undo)}{t`Undoing… This goes on if you close the page.`}
+        {:else if isDone && undo.RuinedCount}
+          {t`The undo has left ${plural(undo.RuinedCount, 'file')} overwritten or deleted.`}
         {:else if isDone}{t`The undo is finished.`}
         {:else}
           {t`The undo stopped early. You can safely repeat it.`}
@@ -50,7 +53,13 @@
             {t`Stop`}
           </button>
         {:else}
-          {#if isDone}<a class="btn btn-main" href={folderUrl(choice.path ?? '')}>
+          {#if isDone && undo.MendSince}<a
+              class="btn btn-main"
+              href={undoUrl({ ...choice, mend: '1', job: '' })}
+            >
+              {t`Mend these files…`}
+            </a>
+          {:else if isDone}<a class="btn btn-main" href={folderUrl(choice.path ?? '')}>
               {t`Go to the files`}
             </a>
           {:else}<a class="btn btn-main" href={undoUrl({ ...choice, job: '' })}>

@@ -1,4 +1,4 @@
-<!-- Shows the counts, conflicts and first changes of a preview or an undo, around its buttons. -->
+<!-- Shows the counts, leftovers and first changes of a preview or an undo, around its buttons. -->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { formatNumber, plural } from '../core/format';
@@ -8,6 +8,8 @@
   import { refusalText } from '../language/server';
   import Icon from '../ui/Icon.svelte';
   import type { UndoReport } from './jobs';
+
+  type Left = UndoReport['Conflicts'][number];
 
   let { report, isStale, children }: { report: UndoReport; isStale?: boolean; children: Snippet } =
     $props();
@@ -22,13 +24,17 @@
     ContentGone: t`Its content is no longer kept.`,
     TooLarge: t`It is too large to check.`,
   };
+  const RUINS = {
+    Overwritten: t`It was added in this period, and then overwritten.`,
+    Deleted: t`It was added in this period, and then deleted.`,
+    ChangedLater: t`It was removed later, so no undo can mend it. Look in the recycle bin and in its versions.`,
+  };
   const actions: Record<string, { icon: string; label: string; count: number }> = $derived({
     Undelete: { icon: 'undo', label: t`Brought back`, count: report.Undeleted },
     Revert: { icon: 'versions', label: t`Earlier content`, count: report.Reverted },
     MoveBack: { icon: 'move', label: t`Moved back`, count: report.MovedBack },
     Recycle: { icon: 'bin', label: t`To the recycle bin`, count: report.Recycled },
   });
-  const unlisted = $derived(report.ConflictCount - report.Conflicts.length);
 </script>
 
 <dl class={{ stale: isStale }}>
@@ -40,24 +46,36 @@
   {/each}
 </dl>
 {@render children()}
-{#if report.ConflictCount && !isStale}
-  <h2>{t`Left unchanged: ${plural(report.ConflictCount, 'item')}`}</h2>
-  <ul class="people" aria-label={t`Conflicts`}>
-    {#each report.Conflicts as { Path, Reason, Message }, index (index)}
+{#snippet left(label: string, rows: Left[], count: number, reasons: Record<string, string>)}
+  <ul class="people" aria-label={label}>
+    {#each rows as { Path, Reason, Message }, index (index)}
       <li>
         <Icon name="warn" class="is-warn" />
         <a class="grow anywhere" href={itemUrl(Path)}>
           <bdi>{labelOf(Path)}</bdi>
           <span class="detail">
-            {[locationOf(Path), REASONS[Reason] ?? refusalText('', Message)]
+            {[locationOf(Path), reasons[Reason] ?? refusalText('', Message)]
               .filter(Boolean)
               .join(' · ')}
           </span>
         </a>
       </li>
     {/each}
-    {#if unlisted > 0}<li class="soft">{t`Not listed: ${plural(unlisted, 'item')}`}</li>{/if}
+    {#if count > rows.length}<li class="soft">
+        {t`Not listed: ${plural(count - rows.length, 'item')}`}
+      </li>{/if}
   </ul>
+{/snippet}
+{#if !report.RuinedComplete}<p class="note is-warn">
+    {t`The servers are being upgraded, so new files may stay overwritten or deleted without being listed. Look again afterwards.`}
+  </p>{/if}
+{#if report.RuinedCount && !isStale}
+  <h2>{t`Still overwritten or deleted: ${plural(report.RuinedCount, 'file')}`}</h2>
+  {@render left(t`Ruined files`, report.Ruined, report.RuinedCount, RUINS)}
+{/if}
+{#if report.ConflictCount && !isStale}
+  <h2>{t`Left unchanged: ${plural(report.ConflictCount, 'item')}`}</h2>
+  {@render left(t`Conflicts`, report.Conflicts, report.ConflictCount, REASONS)}
 {/if}
 {#if report.Changes.length && !isStale}
   <h2>{t`The first changes`}</h2>

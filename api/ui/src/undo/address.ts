@@ -1,7 +1,7 @@
 // The undo screen keeps its choices in its address, so that they survive a reload or a failed node.
 
 export type UndoChoice = Partial<
-  Record<'path' | 'since' | 'by' | 'link' | 'credential' | 'job', string>
+  Record<'path' | 'since' | 'by' | 'link' | 'credential' | 'mend' | 'job', string>
 >;
 
 export const withoutEmpty = (values: Record<string, string | undefined>) =>

@@ -17,6 +17,9 @@ In all workspaces, each entry returns to its state before the author's changes. 
 changed later stays, and is listed as a conflict. Nothing is deleted permanently. First revoke the
 token or disable the account, or its client may repeat the damage.
 
+A file that the author has created since that time has no earlier state. If the author has also
+overwritten or deleted it, it is listed as ruined, with the command that mends it.
+
 A dry run with --by also lists that person's credentials, even revoked ones. Without an author, it
 only lists everybody who has made changes since that time.
 
@@ -58,10 +61,13 @@ pub(crate) struct UndoArguments {
     /// End of the period, such as that of a dry run. If omitted, it is now.
     #[arg(long, value_name = "TIME", value_parser = moment::past_text)]
     until: Option<String>,
+    /// Adds a second undo from this time, which mends ruined files. A report names the time.
+    #[arg(long, value_name = "TIME", value_parser = moment::past_text)]
+    mend_since: Option<String>,
     /// Undoes only in this workspace or workspace/folder.
     #[arg(long)]
     path: Option<String>,
-    /// Moves the author's new entries to the recycle bin.
+    /// Moves the author's new entries to the recycle bin, except the ruined ones.
     #[arg(long)]
     recycle_new: bool,
     /// Shows what would change without changing anything.
@@ -91,7 +97,7 @@ pub(crate) fn run(arguments: &UndoArguments) -> Result<(), CliError> {
         let advice = "name the author with --by or --link; --dry-run without an author lists them";
         return Err(CliError::usage(advice));
     }
-    let request = json!({
+    let mut request = json!({
         "By": by,
         "Link": link,
         "Credential": credential,
@@ -103,6 +109,10 @@ pub(crate) fn run(arguments: &UndoArguments) -> Result<(), CliError> {
         "EvenIfFrozen": arguments.even_if_frozen,
         "DryRun": arguments.dry_run,
     });
+    // A node of the previous release refuses this field.
+    if let Some(since) = &arguments.mend_since {
+        request["MendSince"] = json!(since);
+    }
     let started = rest.call("POST /a/skep/undo", &request)?;
     let id = parse_job_name(text(&started["Id"]))
         .ok_or_else(|| CliError::failed("the node did not name the job"))?;
@@ -110,7 +120,9 @@ pub(crate) fn run(arguments: &UndoArguments) -> Result<(), CliError> {
     arguments.target.with_admin(async |admin: Admin| follow(&admin, &job).await)?;
     let report = rest.call(&format!("GET /a/skep/undo/{id}"), &json!({}))?;
     if arguments.json {
+        let mend_command = mend_command(arguments, &report);
         let mut report = in_snake_case(report);
+        report["mend_command"] = json!(mend_command.unwrap_or_default());
         report["done"] = json!(!arguments.dry_run);
         output::line(report.to_string());
     } else {
@@ -157,10 +169,7 @@ fn print(arguments: &UndoArguments, report: &Value) {
     if report["Created"] != 0 && !arguments.recycle_new && report["Recycled"] != report["Created"] {
         output::note("new entries stay unless they are in the way; --recycle-new removes them");
     }
-    output::note(
-        "files that the author has both created and deleted in this period stay deleted; to get \
-         one back, choose a --since after its creation",
-    );
+    print_ruined(arguments, report);
     if !arguments.dry_run {
         let credential = text(&report["UndoCredential"]);
         output::note(&format!(
@@ -169,6 +178,70 @@ fn print(arguments: &UndoArguments, report: &Value) {
     } else if report["NeedsConsent"] == true {
         output::note("this could give something new readers, so it needs --into-shares");
     }
+}
+
+/// Prints the files that stay overwritten or deleted, and the way to mend them.
+fn print_ruined(arguments: &UndoArguments, report: &Value) {
+    if report["RuinedComplete"] != true {
+        output::note(
+            "during this upgrade, the author's own new files may stay ruined without being \
+             listed; repeat the dry run once the upgrade is finished",
+        );
+    }
+    let count = report["RuinedCount"].as_u64().unwrap_or(0);
+    if count == 0 {
+        return;
+    }
+    output::line(format!("files that the author has created in this period stay ruined: {count}"));
+    let ruined = items(&report["Ruined"]);
+    for file in ruined {
+        output::line(format!("  {:?}: {}", text(&file["Path"]), text(&file["Message"])));
+    }
+    if count != ruined.len() as u64 {
+        output::note(
+            "not all ruined files are listed; see those of a folder with --path and --dry-run",
+        );
+    }
+    match mend_command(arguments, report) {
+        Some(command) => output::line(format!("to mend them: {command}")),
+        None => output::note(
+            "no undo mends them; restore them from their versions or from the recycle bin",
+        ),
+    }
+}
+
+/// Returns the command that adds the second undo which a report offers.
+fn mend_command(arguments: &UndoArguments, report: &Value) -> Option<String> {
+    let mend_since = report["MendSince"].as_str().filter(|it| !it.is_empty())?;
+    let mut command = "skep undo".to_owned();
+    for (flag, value) in [
+        ("by", arguments.by.as_deref()),
+        ("link", arguments.link.as_deref()),
+        ("credential", arguments.credential.as_deref()),
+        ("path", arguments.path.as_deref()),
+        ("since", report["Since"].as_str()),
+        ("until", report["Until"].as_str()),
+        ("mend-since", Some(mend_since)),
+    ] {
+        command.extend(value.map(|value| format!(" --{flag} {}", shell_word(value))));
+    }
+    for (flag, is_set) in [
+        (" --recycle-new", arguments.recycle_new),
+        (" --into-shares", arguments.into_shares),
+        (" --even-if-frozen", arguments.even_if_frozen),
+    ] {
+        command.extend(is_set.then_some(flag));
+    }
+    Some(command)
+}
+
+/// Quotes a value unless a shell takes it as it is.
+fn shell_word(value: &str) -> String {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.:/@+".contains(letter);
+    if !value.is_empty() && value.chars().all(is_plain) {
+        return value.to_owned();
+    }
+    format!("'{}'", value.replace('\'', "'\\''"))
 }
 
 fn text(value: &Value) -> &str {

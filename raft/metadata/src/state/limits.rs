@@ -235,6 +235,8 @@ pub(crate) const RESTORED_NAMES_MAX: usize = 1_000;
 pub(crate) const UNDO_ROWS: usize = 50_000;
 /// The number of changes of one entry, or of entries in a new folder, that an undo examines.
 pub(crate) const UNDO_WALK_MAX: usize = 50_000;
+/// The number of present and former states of a new folder's members that an undo examines.
+pub(crate) const UNDO_FORMER_MEMBERS_MAX: usize = 4 * UNDO_WALK_MAX;
 /// The number of other returns, each needed by the one before, that an undo looks ahead.
 pub(crate) const UNDO_LOOK_AHEAD: usize = 16;
 /// The maximum number of denied requests that one command adds to the audit log.

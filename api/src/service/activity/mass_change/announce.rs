@@ -66,7 +66,8 @@ pub(super) async fn tell(
     Ok(service.now_micros() + limits::LOSS_QUIET_MICROS)
 }
 
-/// Returns the page's address for the preview of the undo. `login` is empty for a link.
+/// Returns the page's address for the preview of the undo, and of the second one that mends the
+/// author's own files. `login` is empty for a link.
 pub(in crate::service::activity) fn preview_path(login: &str, notice: &NoticeRecord) -> String {
     let author = match login {
         "" => format!("link={}", record_id(&notice.actor)),
@@ -79,7 +80,8 @@ pub(in crate::service::activity) fn preview_path(login: &str, notice: &NoticeRec
         _ => notice.began_at.saturating_sub(limits::LOSS_WINDOW_MICROS),
     };
     let credential = notice.credential.as_ref().map(ToString::to_string).unwrap_or_default();
-    format!("/activity/undo?{author}&credential={credential}&since={}", instant::show(since))
+    let since = instant::show(since);
+    format!("/activity/undo?{author}&credential={credential}&since={since}&mend=1")
 }
 
 fn is_muted(author: &UserRecord, notice: &NoticeRecord) -> bool {

@@ -141,6 +141,8 @@ async fn bad_requests_are_refused_with_the_reason() {
         (admin, json!({"Since": now_plus(600)}), 400, "future"),
         (admin, json!({"Since": "yesterday"}), 400, "RFC 3339"),
         (admin, json!({"Since": now(), "Until": "1"}), 400, "before Since"),
+        (admin, json!({"Since": now(), "MendSince": "1"}), 400, "between Since and Until"),
+        (admin, json!({"Since": now(), "MendSince": now_plus(600)}), 400, "MendSince"),
         (admin, json!({"Since": now(), "By": "nobody"}), 404, "no user named nobody"),
         (admin, json!({"Since": now(), "By": new_uuid()}), 404, "no user named"),
         (admin, json!({"Since": now(), "Credential": "laptop"}), 400, "token:ID"),

@@ -5,6 +5,7 @@
 //! Invariants:
 //! - No step changes an entry whose present state is somebody else's work.
 //! - No step deletes permanently, or leaves the root of a workspace.
+//! - An entry that stays overwritten or deleted is named, as a conflict or as a ruin.
 //! - Only an unrestricted scope reports an entry that the caller may not read.
 
 mod arrivals;
@@ -12,6 +13,7 @@ mod authors;
 mod goals;
 mod obstacles;
 mod rewinding;
+mod ruins;
 mod scopes;
 mod steps;
 mod timeline;
@@ -22,6 +24,7 @@ use skep_placement::ids::EntryId;
 
 use self::goals::{Goal, Holdings};
 use self::obstacles::Destination;
+use self::ruins::NewRun;
 use self::scopes::UndoScopes;
 use self::steps::PageFlow;
 use self::timeline::{ChangedBy, EntryChange, FeedPlace, Timeline};
@@ -33,7 +36,8 @@ use crate::state::past::last_place::LastPlace;
 use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
-    ChangeRecord, RestorePlan, UndoCursor, UndoObstacle, UndoPage, UndoPass, UndoQuery, UndoSkip,
+    ChangeRecord, RestorePlan, UndoCursor, UndoObstacle, UndoPage, UndoPass, UndoPath, UndoQuery,
+    UndoSkip,
 };
 
 type FeedRows<'a> = Box<dyn Iterator<Item = Result<(ChangeKey, ChangeRecord), StateError>> + 'a>;
@@ -201,23 +205,32 @@ impl UndoPlanner<'_> {
                 let place = change.to.as_ref().filter(|it| it.is_in_tree());
                 self.skip(last, place, UndoObstacle::MovedBetweenWorkspaces)?;
             }
+            Goal::Absent { since, alive } if is_return => {
+                let run = NewRun { last_change: change, since, alive: alive.as_deref() };
+                return self.plan_new(last, run);
+            }
             Goal::Absent { since, .. } if !last.is_deleted() => {
                 if let Some(root) = self.scopes.for_removal(last)? {
-                    if !is_return {
-                        return self.plan_removal(last, root, since);
-                    }
-                    self.page.created += 1;
-                }
-            }
-            // The author has deleted a new folder, perhaps with what others had put into it.
-            Goal::Absent { since, alive: Some(former) }
-                if is_return && goals::is_deleted_itself(last) =>
-            {
-                if matches!(self.holdings(last, since)?, Holdings::Foreign(_)) {
-                    return self.plan_return(last, &former);
+                    return self.plan_removal(last, root, since);
                 }
             }
             Goal::Stay | Goal::Return(_) | Goal::Unknown(_) | Goal::Absent { .. } => {}
+        }
+        Ok(PageFlow::GoOn)
+    }
+
+    /// Names or counts a new entry during the returns.
+    fn plan_new(&mut self, last: &LastPlace, run: NewRun<'_>) -> Result<PageFlow, StateError> {
+        // The author has deleted a new folder, perhaps with what others had put into it.
+        if let Some(former) = run.alive.filter(|_| goals::is_deleted_itself(last))
+            && matches!(self.holdings(last, run.since)?, Holdings::Foreign(_))
+        {
+            return self.plan_return(last, former);
+        }
+        if let Some(ruin) = self.ruin_of(last, run)? {
+            self.report_ruin(last, ruin)?;
+        } else if !last.is_deleted() && self.scopes.for_removal(last)?.is_some() {
+            self.page.created += 1;
         }
         Ok(PageFlow::GoOn)
     }
@@ -247,31 +260,53 @@ impl UndoPlanner<'_> {
             return Ok(());
         }
         let is_return = self.query.pass() == UndoPass::Returns;
-        let place = match self.goal_before(last, change)? {
+        let place = match self.goal_before(last, change.clone())? {
             Goal::Return(former) if is_return => Some(former.place),
             Goal::Unknown(_) if is_return => None,
-            Goal::Absent { .. } if !is_return && !last.is_deleted() => None,
-            Goal::Stay | Goal::Return(_) | Goal::Unknown(_) | Goal::Absent { .. } => return Ok(()),
+            Goal::Absent { since, alive } => {
+                let run = NewRun { last_change: &change, since, alive: alive.as_deref() };
+                match self.ruin_of(last, run)? {
+                    Some(mut ruin) if is_return && last.is_deleted() => {
+                        ruin.found.is_overtaken = true;
+                        return self.report_ruin(last, ruin);
+                    }
+                    Some(_) if is_return => None,
+                    None if !is_return && !last.is_deleted() => None,
+                    Some(_) | None => return Ok(()),
+                }
+            }
+            Goal::Stay | Goal::Return(_) | Goal::Unknown(_) => return Ok(()),
         };
         self.skip(last, place.as_ref(), UndoObstacle::ChangedLater)
     }
 
-    /// Reports a conflict at the entry's former place, or else at its present one.
+    /// Reports a conflict.
     fn skip(
         &mut self,
         last: &LastPlace,
         former: Option<&FeedPlace>,
         obstacle: UndoObstacle,
     ) -> Result<(), StateError> {
+        if let Some(path) = self.reported_path(last, former)? {
+            self.page.skips.push(UndoSkip { path: Some(path), obstacle: obstacle.into() });
+        }
+        Ok(())
+    }
+
+    /// Names an entry's former place, or else its present one, if the caller may learn of it.
+    fn reported_path(
+        &mut self,
+        last: &LastPlace,
+        former: Option<&FeedPlace>,
+    ) -> Result<Option<UndoPath>, StateError> {
         let present = FeedPlace::of_last(last);
         let places: Vec<&FeedPlace> = former.into_iter().chain([&present]).collect();
         if places.iter().any(|place| self.concerns(last.located.entry, &place.chain))
             && let Some((root, place)) = self.scopes.for_report(last, &places, self.page.reached)?
         {
-            let path = Some(self.path_of(root, place)?);
-            self.page.skips.push(UndoSkip { path, obstacle: obstacle.into() });
+            return self.path_of(root, place).map(Some);
         }
-        Ok(())
+        Ok(None)
     }
 
     /// Returns false if the undo is limited to a folder that is not among these entries.

@@ -3,6 +3,7 @@
 //! Such a copy inherits its original's restrictions. The list is closed, because a name that merely
 //! contains another, such as `pay.txt.pdf`, is a document of its own.
 
+use crate::state::limits;
 use crate::wire::meta::v1::EntryKind;
 
 /// The endings that editors add to a file's name, or put in place of its extension.
@@ -38,4 +39,17 @@ pub fn originals(name: &str, kind: EntryKind) -> Vec<&str> {
 fn without_ending<'a>(name: &'a str, ending: &str) -> Option<&'a str> {
     let (start, end) = name.split_at_checked(name.len().checked_sub(ending.len())?)?;
     end.eq_ignore_ascii_case(ending).then_some(start)
+}
+
+/// Returns true if a file of this name and size is an editor's lock or swap file.
+pub(crate) fn is_lock_or_swap(name: &str, size: u64) -> bool {
+    let is_named = |(start, end): &(&str, &str)| name.starts_with(start) && name.ends_with(end);
+    // These are the names of Microsoft Office, LibreOffice and Emacs.
+    let is_lock = [("~$", ""), (".~lock.", "#"), (".#", "")].iter().any(is_named)
+        && size <= limits::LOCK_FILE_BYTES_MAX;
+    // Vim also creates an empty file to test whether it may write to the folder.
+    let is_of_vim =
+        [(".", ".swp"), (".", ".swo"), (".", ".swx"), (".", ".swpx")].iter().any(is_named)
+            || (name == "4913" && size == 0);
+    is_lock || is_of_vim
 }

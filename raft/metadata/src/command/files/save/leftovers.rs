@@ -2,6 +2,7 @@
 
 use super::{is_recent, names};
 use crate::keys::{CurrentKey, Descending, VersionKey};
+use crate::state::files::editor_copy::is_lock_or_swap;
 use crate::state::files::path::Located;
 use crate::state::files::tree;
 use crate::state::past::rule::PastRule;
@@ -59,15 +60,7 @@ pub(in crate::command) fn is_lock_file(
     let Some((_, name)) = file.place.as_ref().filter(|_| transaction.saver().is_some()) else {
         return Ok(false);
     };
-    let is_named = |(start, end): &(&str, &str)| name.starts_with(start) && name.ends_with(end);
-    // These are the names of Microsoft Office, LibreOffice and Emacs.
-    let is_lock = [("~$", ""), (".~lock.", "#"), (".#", "")].iter().any(is_named)
-        && file.current.size <= limits::LOCK_FILE_BYTES_MAX;
-    // Vim also creates an empty file to test whether it may write to the folder.
-    let is_of_vim =
-        [(".", ".swp"), (".", ".swo"), (".", ".swx"), (".", ".swpx")].iter().any(is_named)
-            || (name == "4913" && file.current.size == 0);
-    if file.is_folder() || !(is_lock || is_of_vim) {
+    if file.is_folder() || !is_lock_or_swap(name, file.current.size) {
         return Ok(false);
     }
     let (_, record) = tree::by_id(transaction, file.entry)?;

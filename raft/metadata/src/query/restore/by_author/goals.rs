@@ -3,7 +3,6 @@
 use skep_placement::ids::EntryId;
 
 use super::UndoPlanner;
-use super::rewinding::EntryShape;
 use super::timeline::{ChangedBy, EntryChange, FormerState};
 use crate::keys::{ByIdKey, Descending, VersionKey};
 use crate::query::past;
@@ -117,25 +116,22 @@ impl UndoPlanner<'_> {
         let mut is_concerned = self.concerns(entry, &last.above);
         for _ in 0..limits::UNDO_WALK_MAX {
             let former = self.timeline.before(&change)?;
-            let previous = match &former {
-                Some(former) => {
-                    is_concerned |= self.concerns(entry, &former.place.chain);
-                    if alive.is_none() && !former.is_in_bin(self.state)? {
-                        alive = Some(former.clone());
-                    }
-                    self.timeline.at(entry, former.was.changed_at)?
+            if let Some(former) = &former {
+                is_concerned |= self.concerns(entry, &former.place.chain);
+                if alive.is_none() && !former.is_in_bin(self.state)? {
+                    alive = Some(former.clone());
                 }
-                None if change.from.is_some() => {
-                    return Ok(Goal::Unknown(UndoObstacle::ContentGone));
-                }
-                None => self.timeline.deletion_before(entry, &change)?,
-            };
-            let shape = EntryShape::of_former(self.state, former.as_deref())?;
-            let previous = self.timeline.maker(entry, previous, &shape)?;
-            if let Some(previous) = previous.filter(|it| it.by == ChangedBy::Author) {
-                change = previous;
-                continue;
+            } else if change.from.is_some() {
+                return Ok(Goal::Unknown(UndoObstacle::ContentGone));
             }
+            let is_overwritten = match self.timeline.previous(entry, &change, former.as_deref())? {
+                Some(previous) if previous.by == ChangedBy::Author => {
+                    change = previous;
+                    continue;
+                }
+                Some(previous) => self.was_overwritten_before(entry, previous)?,
+                None => false,
+            };
             return Ok(match former {
                 _ if !is_concerned => Goal::Stay,
                 Some(former)
@@ -144,7 +140,13 @@ impl UndoPlanner<'_> {
                     let differs = former.is_elsewhere(last)
                         || former.was.mtime != last.located.current.mtime
                         || former.has_other_content(self.state, last)?;
-                    if differs { Goal::Return(former) } else { Goal::Stay }
+                    if differs {
+                        Goal::Return(Box::new(FormerState { is_overwritten, ..*former }))
+                    } else if is_overwritten {
+                        Goal::Unknown(UndoObstacle::ChangedLater)
+                    } else {
+                        Goal::Stay
+                    }
                 }
                 // Recycling a bin would delete it permanently.
                 _ if is_bin(last) => Goal::Stay,

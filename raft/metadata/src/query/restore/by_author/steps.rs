@@ -76,7 +76,15 @@ impl UndoPlanner<'_> {
         } else if self.must_wait(last, root, &[])? {
             return Ok(PageFlow::Revisit);
         }
-        match self.holdings(last, since)? {
+        let mut holdings = self.holdings(last, since)?;
+        if !matches!(holdings, Holdings::Foreign(_)) {
+            match self.has_ruin(last)? {
+                Ok(true) => return Ok(PageFlow::GoOn),
+                Ok(false) => {}
+                Err(obstacle) => holdings = Holdings::Foreign(obstacle),
+            }
+        }
+        match holdings {
             // A preview also visits the members, and those that return have not left yet.
             Holdings::New(_) | Holdings::Returning if self.query.is_preview => {
                 self.add_removal(last, root, 1)?;
@@ -111,6 +119,9 @@ impl UndoPlanner<'_> {
         let ClearedReturn { root, folder, holder, removed } = cleared;
         if let Some(holder) = holder.as_ref().filter(|_| removed != 0) {
             self.add_removal(holder, root, removed)?;
+        }
+        if former.is_overwritten {
+            self.skip(last, Some(&former.place), UndoObstacle::ChangedLater)?;
         }
         let entry = last.located.entry;
         let into = former.place.parent();

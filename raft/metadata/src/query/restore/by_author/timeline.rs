@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use skep_placement::ids::EntryId;
 
 use super::rewinding::EntryShape;
-use crate::keys::{ChangeKey, Descending, HistoryKey, TerminatedName};
+use crate::keys::{ChangeKey, CurrentKey, Descending, HistoryKey, TerminatedName};
 use crate::state::past::last_place::LastPlace;
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
@@ -36,6 +36,10 @@ impl FeedPlace {
         self.chain.last().copied().unwrap_or(EntryId::ROOT)
     }
 
+    pub(super) fn has_name_of(&self, other: &Self) -> bool {
+        self.parent() == other.parent() && self.name == other.name
+    }
+
     /// Returns false in the hidden folder of a job.
     pub(super) fn is_in_tree(&self) -> bool {
         self.chain.first() == Some(&EntryId::ROOT)
@@ -54,6 +58,8 @@ pub(super) struct FormerState {
     pub(super) was: CurrentRecord,
     /// The stamp of the change.
     pub(super) until: u64,
+    /// True in a goal whose content the author has written, before a change of somebody else.
+    pub(super) is_overwritten: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -215,7 +221,52 @@ impl<'a> Timeline<'a> {
     ) -> Result<Option<Box<FormerState>>, StateError> {
         let Some(place) = &change.from else { return Ok(None) };
         let was = read::get(self.state, &place.history(change.stamp))?.and_then(|row| row.was);
-        Ok(was.map(|was| Box::new(FormerState { place: place.clone(), was, until: change.stamp })))
+        let until = change.stamp;
+        let former = |was| FormerState { place: place.clone(), was, until, is_overwritten: false };
+        Ok(was.map(former).map(Box::new))
+    }
+
+    /// Returns the state that the command at a stamp has left at a name, if it has filled it.
+    pub(super) fn after(
+        &self,
+        place: &FeedPlace,
+        stamp: u64,
+    ) -> Result<Option<CurrentRecord>, StateError> {
+        let here = place.history(stamp);
+        let next = read::rows_before(self.state, &here).next().transpose()?;
+        let next = next.filter(|(key, _)| key.parent == here.parent && key.name.0 == here.name.0);
+        let record = match next {
+            Some((_, row)) => row.was,
+            None => read::get(self.state, &CurrentKey::new(place.parent(), &place.name))?,
+        };
+        Ok(record.filter(|it| it.changed_at == stamp))
+    }
+
+    /// Returns true if a change has given a file another content than that of `former`.
+    pub(super) fn replaces_content(
+        &self,
+        change: &EntryChange,
+        former: &FormerState,
+    ) -> Result<bool, StateError> {
+        let Some(to) = &change.to else { return Ok(false) };
+        let was = &former.was;
+        Ok(self.after(to, change.stamp)?.is_some_and(|is| {
+            is.version != was.version && (was.blake3.is_empty() || is.blake3 != was.blake3)
+        }))
+    }
+
+    /// Returns the change that made the state `former`, which `change` has replaced.
+    pub(super) fn previous(
+        &mut self,
+        entry: EntryId,
+        change: &EntryChange,
+        former: Option<&FormerState>,
+    ) -> Result<Option<EntryChange>, StateError> {
+        let previous = match former {
+            Some(former) => self.at(entry, former.was.changed_at)?,
+            None => self.deletion_before(entry, change)?,
+        };
+        self.maker(entry, previous, &EntryShape::of_former(self.state, former)?)
     }
 
     /// Returns the change by which an undeleted entry had left the name that it has got back.
