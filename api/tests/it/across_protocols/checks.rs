@@ -2,6 +2,7 @@
 
 pub(super) mod history;
 pub(super) mod readers;
+mod ruins;
 pub(super) mod undo;
 
 use super::oracle::Tree;
@@ -39,7 +40,7 @@ pub(super) enum Property {
     Past,
     /// Each snapshot can be restored.
     Restore,
-    /// An undo takes back its author's changes, and loses nothing.
+    /// An undo takes back its author's changes, loses nothing, and names what stays ruined.
     Undo,
 }
 

@@ -4,6 +4,7 @@
 mod accidents;
 mod departure;
 mod moves;
+mod own_files;
 
 use std::ops::Range;
 
@@ -53,12 +54,20 @@ const HOME_MOVES_FROM: u64 = 40_000;
 const MOVES: Range<u64> = 50_000..60_000;
 /// So is every eleventh seed from this one on, which includes those that are taken from the clock.
 const SOME_MOVES_FROM: u64 = 1_000_000;
+/// In these seeds, people ruin files of their own.
+const OWN_FILES: Range<u64> = 70_000..80_000;
+/// So they do in every thirteenth seed from this one on.
+const SOME_OWN_FILES_FROM: u64 = 1_000_000;
 
 /// Returns about `count` steps, or more.
 pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
     let mut dice = Dice(seed);
     if MOVES.contains(&seed) || (seed >= SOME_MOVES_FROM && seed.is_multiple_of(11)) {
         return moves::draw(&mut dice);
+    }
+    if OWN_FILES.contains(&seed) || (seed >= SOME_OWN_FILES_FROM && seed.is_multiple_of(13)) {
+        let homes = if seed.is_multiple_of(3) { Homes::Spread } else { Homes::Together };
+        return own_files::draw(&mut dice, count, homes);
     }
     if seed >= ACCIDENTS_FROM && seed % 5 < 2 {
         let homes = if seed % 5 == 1 { Homes::Spread } else { Homes::Together };

@@ -128,6 +128,9 @@ pub(super) struct Undo {
     pub(super) steps: usize,
     pub(super) by_administrator: bool,
     pub(super) recycles_new: bool,
+    /// True if the second undo that the preview offers is confirmed with it.
+    #[serde(default)]
+    pub(super) mends: bool,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

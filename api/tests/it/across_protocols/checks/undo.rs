@@ -37,9 +37,7 @@ impl Undone<'_> {
     pub(in crate::across_protocols) fn check_returned(&self) -> Result<(), Fault> {
         let Self { undo, period, after, report } = *self;
         let conflicts = report["Conflicts"].as_array().expect("a list of conflicts");
-        // These also arise without a colleague, and can block other entries.
-        let reasons = ["MovedBetweenWorkspaces", "ContentGone", "Refused"];
-        if conflicts.iter().any(|it| reasons.contains(&it["Reason"].as_str().expect("a reason"))) {
+        if self.is_blocked() {
             return Ok(());
         }
         let others =
@@ -64,9 +62,17 @@ impl Undone<'_> {
         if !others.is_empty() || !undo.recycles_new {
             extra.clear();
         }
+        extra.retain(|at, _| !self.may_stay(at));
         Property::Undo.require(missing.is_empty() && extra.is_empty(), || {
             format!("the undo lacks {missing:?}, leaves {extra:?}, says {report}")
         })
+    }
+
+    /// Returns true for conflicts that also arise without a colleague, and can block other entries.
+    pub(super) fn is_blocked(&self) -> bool {
+        let reasons = ["MovedBetweenWorkspaces", "ContentGone", "Refused"];
+        let conflicts = self.report["Conflicts"].as_array().expect("a list of conflicts");
+        conflicts.iter().any(|it| reasons.contains(&it["Reason"].as_str().expect("a reason")))
     }
 
     /// Returns the snapshot after the period's last step that gave a file another content.

@@ -95,6 +95,7 @@ impl Episode<'_> {
             steps,
             by_administrator: self.dice.one_in(2),
             recycles_new: self.dice.one_in(2),
+            mends: false,
         }));
     }
 }

@@ -36,7 +36,11 @@ impl Player<'_> {
             "RecycleNew": undo.recycles_new,
             "DryRun": true,
         });
-        let preview = run_undo(&client, &wanted).await;
+        let mut preview = run_undo(&client, &wanted).await;
+        if undo.mends && preview["MendSince"] != "" {
+            wanted["MendSince"] = preview["MendSince"].take();
+            preview = run_undo(&client, &wanted).await;
+        }
         Property::Undo.require(preview["Status"] == "Finished", || preview.to_string())?;
         self.check_unchanged("a preview").await?;
         wanted["DryRun"] = json!(false);
@@ -56,6 +60,7 @@ impl Player<'_> {
             Undone { undo, period: &self.snapshots[start..], after: &after, report: &report };
         undone.check_kept()?;
         undone.check_returned()?;
+        undone.check_ruins()?;
         self.follow(after, consent).await?;
         Ok(true)
     }
