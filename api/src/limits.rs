@@ -368,6 +368,8 @@ pub(crate) const THUMBNAILS_KEPT_BYTES: usize = 32 << 20;
 pub(crate) const REHEARSED_COMMAND_BYTES: usize = 8 << 10;
 /// The maximum length of each fact about a request (such as its path) that security policies see.
 pub const FACT_BYTES: usize = 256;
+/// The maximum number of addresses that a request's headers report beside the trusted ones.
+pub(crate) const FORWARDED_ADDRESSES: usize = 8;
 /// The maximum number of rows in one answer about access rights.
 pub const ACL_ROWS: usize = 10_000;
 /// The maximum number of rows that one search for access rights examines.

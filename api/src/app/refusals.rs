@@ -43,7 +43,7 @@ impl Refusals {
             return;
         }
         let origin = Origin {
-            facts: Some(for_the_record(context.tested_facts())),
+            facts: Some(for_the_record(context.tested_facts(), self.service.metadata().level())),
             profile: context.profile().to_owned(),
             node: self.service.metadata().node().0,
             ..Origin::default()
@@ -118,6 +118,13 @@ fn record_of(failure: &Failure, context: &RequestContext, subject: String) -> Au
         limits::ANONYMOUS_REFUSAL_TEXT_BYTES
     };
     let closed = failure.closed.as_deref();
+    let further = &context.facts.forwarded_for;
+    let detail = if further.is_empty() || (closed.is_none() && failure.item.is_none()) {
+        failure.detail.clone()
+    } else {
+        let further = further.join(", ");
+        format!("forwarded for {further} outside api.trusted_proxies: {}", failure.detail)
+    };
     let is_sign_in = closed.is_some_and(|closed| closed.is_sign_in)
         || (matches!(failure.code, ErrorCode::Unauthorized | ErrorCode::TooManyAttempts)
             && !context.is_signed_in());
@@ -133,7 +140,7 @@ fn record_of(failure: &Failure, context: &RequestContext, subject: String) -> Au
         entry: Bytes::new(),
         rule: closed.map_or("", |closed| closed.rule.as_deref().unwrap_or("default")).to_owned(),
         outcome: failure.code.name().to_uppercase().replace('-', "_"),
-        detail: shortened(failure.detail.clone(), bytes_max),
+        detail: shortened(detail, bytes_max),
         ..AuditRecord::default()
     }
 }

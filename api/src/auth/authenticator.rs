@@ -158,7 +158,7 @@ impl SignedIn {
             let why = "the account or its password has changed since the job was started";
             return Err(Failure::new(ErrorCode::Unauthorized, why));
         }
-        let request = Arc::new(job.facts.clone().unwrap_or_default());
+        let request = Arc::new(crate::request::facts::of_job(job));
         let who = Self {
             identity: Identity { revision: job.user_revision, ..identity },
             method: SignInMethod::Job {

@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use skep_metadata::lock_out;
-use skep_metadata::state::rights::Facts;
 use skep_metadata::state::rights::gate::{self, Closed, Person, Rules};
+use skep_metadata::state::rights::{self, Facts, Resource};
 use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{Command, UserRecord};
 use skep_ports::error_code::{ErrorCode, Failure};
@@ -34,7 +34,7 @@ pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, F
     if let Err(closed) = rules.admit(&person, who.facts())
         && !super::duties::admit(view, who, &closed)?
     {
-        return Err(refusal(closed));
+        return Err(refusal(closed, &rules, &person, who.facts()));
     }
     if identity.link && !who.facts().request.path.starts_with("/public/") {
         // If a rule blocks the pages of public links, it must also block the REST calls of their
@@ -42,7 +42,7 @@ pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, F
         let mut page = who.facts().clone();
         let request = Arc::make_mut(&mut page.request);
         (request.method, request.path) = ("GET".to_owned(), "/public/*".to_owned());
-        rules.admit(&person, &page).map_err(refusal)?;
+        pass(&rules, &person, &page)?;
     }
     Ok(person.profile())
 }
@@ -58,7 +58,7 @@ pub(crate) fn admit_upload(view: &SystemView, who: &SignedIn) -> Result<(), Fail
         let mut upload = who.facts().clone();
         let request = Arc::make_mut(&mut upload.request);
         (request.method, request.path) = (method.to_owned(), path.to_owned());
-        rules.admit(&person, &upload).map_err(refusal)?;
+        pass(&rules, &person, &upload)?;
     }
     Ok(())
 }
@@ -75,7 +75,7 @@ pub(crate) fn admit_stranger(app: &App, context: &RequestContext) -> Result<(), 
     let view = app.service().metadata().system_stale();
     let now_micros = app.authenticator().now_micros(&view)?;
     let facts = Facts { request: Arc::clone(&context.facts), now_micros };
-    Rules::of(&view)?.admit(&Person::anonymous(), &facts).map_err(refusal)
+    pass(&*Rules::of(&view)?, &Person::anonymous(), &facts)
 }
 
 /// Applies the policies before a password is checked, so that a refusal does not show whether the
@@ -96,7 +96,7 @@ pub(crate) fn admit_password(
         let request = Arc::make_mut(&mut sign_in.request);
         (request.method, request.path) = ("POST".to_owned(), "/a/frontend/session".to_owned());
     }
-    rules.admit(&Person::anonymous(), &sign_in).map_err(refusal)?;
+    pass(&rules, &Person::anonymous(), &sign_in)?;
     let nobody = || UserRecord { id: vec![0xff; 16].into(), ..UserRecord::default() };
     let user = view.user_by_login(login)?.unwrap_or_else(nobody);
     let person = rules.person(view, &user)?;
@@ -113,7 +113,9 @@ pub(crate) fn admit_password(
         }
     }
     match verdict {
-        Err(closed) if closed.is_sign_in || closed.rule.is_some() => Err(refusal(closed)),
+        Err(closed) if closed.is_sign_in || closed.rule.is_some() => {
+            Err(refusal(closed, &rules, &person, &facts))
+        }
         // A call that is refused only because no rule allows it passes here, and is refused after
         // the password check. Otherwise a stranger could try an administrator's call with any
         // login, and learn from the error who is an administrator.
@@ -138,18 +140,55 @@ pub(crate) fn refuse_lock_out(
     let why = format!(
         "With this change you could not {lost} from {} any more. Add an exception for yourself \
          first.",
-        who.facts().request.address
+        who.facts().addresses().collect::<Vec<_>>().join(" for ")
     );
     Err(Failure::new(ErrorCode::Forbidden, why))
 }
 
+/// Names the setting for proxies in a refusal, if the request's further addresses have narrowed the
+/// caller's rights on the resource.
+pub(crate) fn blame_proxy(
+    view: &SystemView,
+    who: &SignedIn,
+    action: rights::Action,
+    resource: &Resource,
+    failure: Failure,
+) -> Failure {
+    let decide = |facts: &Facts| rights::decide(view, who.identity(), facts, action, resource).ok();
+    let is_narrowed = |direct: Facts| decide(&direct) != decide(who.facts());
+    if without_proxy(who.facts()).is_some_and(is_narrowed) { name_proxy(failure) } else { failure }
+}
+
+/// Returns the facts without their further addresses, or `None` if they have none.
+fn without_proxy(facts: &Facts) -> Option<Facts> {
+    let mut direct = (!facts.request.forwarded_for.is_empty()).then(|| facts.clone())?;
+    Arc::make_mut(&mut direct.request).forwarded_for.clear();
+    Some(direct)
+}
+
+fn name_proxy(mut failure: Failure) -> Failure {
+    failure.detail.push_str(
+        " (policies also test the addresses that an unlisted proxy reports; an operator lists \
+         proxies in api.trusted_proxies)",
+    );
+    failure
+}
+
+fn pass(rules: &Rules, person: &Person, facts: &Facts) -> Result<(), Failure> {
+    rules.admit(person, facts).map_err(|closed| refusal(closed, rules, person, facts))
+}
+
 /// Converts a policy's refusal into a failure. Only the audit log names the rule, because its name
 /// could tell the caller how to get around it.
-fn refusal(closed: Closed) -> Failure {
+fn refusal(closed: Closed, rules: &Rules, person: &Person, facts: &Facts) -> Failure {
     let why = match (closed.is_sign_in, &closed.rule) {
         (true, _) => "a security policy does not let you sign in from here or at this time",
         (false, Some(_)) => "a security policy refuses this request",
         (false, None) => "no security policy allows you this request; it may need an administrator",
     };
-    Failure { closed: Some(Box::new(closed)), ..Failure::new(ErrorCode::Forbidden, why) }
+    let is_for_proxy = without_proxy(facts)
+        .is_some_and(|direct| rules.admit(person, &direct).err().as_ref() != Some(&closed));
+    let failure =
+        Failure { closed: Some(Box::new(closed)), ..Failure::new(ErrorCode::Forbidden, why) };
+    if is_for_proxy { name_proxy(failure) } else { failure }
 }

@@ -535,6 +535,7 @@ fn decide_value(
     } else {
         Failure::new(ErrorCode::Forbidden, format!("{}: {reason}", subject.shown()))
     };
+    let failure = gate::blame_proxy(view, who, action, &resource, failure);
     Err(match subject.as_place() {
         Some(place) => refused_at(place, rights_for(action), failure),
         None => failure,

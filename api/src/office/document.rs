@@ -22,6 +22,7 @@ use crate::app::{App, Caller};
 use crate::auth::authenticator::by_token_hash;
 use crate::auth::rights::{ReadContent, ReadTree, WriteContent, WriteTree, if_allowed};
 use crate::auth::token;
+use crate::request::client_address::is_among;
 use crate::request::context::RequestContext;
 use crate::service::content::{OpenFile, OpenRequest};
 use crate::service::files::locks::LocksBelow;
@@ -65,10 +66,7 @@ impl Document {
         let hash = token::editor_hash(secret);
         let who = by_token_hash(&view, hash, app.authenticator().now_micros(&view)?)?;
         let remote = context.remote.to_canonical();
-        let mut networks = settings.networks.iter().filter_map(|it| it.parse::<IpNet>().ok());
-        if !networks.any(|network| network.contains(&remote)) {
-            let why =
-                format!("a call from {remote} was refused: it is outside the editor's networks");
+        if let Some(why) = outside(&settings.networks, context) {
             health::set_refusal(app, Some(why.clone()));
             return Err(Failure::new(ErrorCode::Unauthorized, why));
         }
@@ -80,6 +78,7 @@ impl Document {
         context.remote = record.address.parse().unwrap_or(remote);
         let facts = Arc::make_mut(&mut context.facts);
         facts.address = context.remote.to_canonical().to_string();
+        facts.forwarded_for = record.forwarded_for;
         facts.user_agent = record.user_agent;
         app.caller_for(who, view, &context).await
     }
@@ -232,4 +231,20 @@ async fn is_in_inner_bin(caller: &Caller, file: &Place) -> Result<bool, Failure>
         }
     }
     Ok(false)
+}
+
+/// Returns the reason for a refusal, unless all addresses of a call are in the editor's networks.
+fn outside(networks: &[String], context: &RequestContext) -> Option<String> {
+    let networks: Vec<IpNet> = networks.iter().filter_map(|it| it.parse().ok()).collect();
+    let remote = context.remote.to_canonical();
+    if !is_among(remote, &networks) {
+        let why = format!("a call from {remote} was refused: it is outside the editor's networks");
+        return Some(why);
+    }
+    let is_inside = |text: &str| text.parse().is_ok_and(|address| is_among(address, &networks));
+    let further = context.facts.forwarded_for.iter().find(|text| !is_inside(text))?;
+    Some(format!(
+        "a call that {remote} forwarded for {further} was refused; add the editor's own address to \
+         its networks, and the proxy to api.trusted_proxies"
+    ))
 }

@@ -10,8 +10,9 @@ use axum::extract::Request;
 use http::Version;
 use http::header::{CONTENT_TYPE, HOST, HeaderName, USER_AGENT};
 use percent_encoding::percent_decode_str;
+use skep_metadata::level::Level;
 use skep_metadata::state::name::composed;
-use skep_metadata::wire::meta::v1::RequestFacts;
+use skep_metadata::wire::meta::v1::{JobRecord, RequestFacts};
 
 use super::app_call::AppCall;
 use super::cookies;
@@ -20,9 +21,16 @@ use crate::limits;
 
 /// The prefixes of paths whose next component is a secret.
 const BEFORE_SECRETS: [&str; 2] = ["/public/", "/user/reset-password/"];
+/// The start of the cookie in which a job of level 5 keeps its further addresses. No client's
+/// cookie with such a name gets into the facts.
+const JOB_COOKIE: &str = "; skep_forwarded_for=";
 
 /// Returns the facts of a request from the client at `remote`.
-pub(crate) fn facts_of(request: &Request, remote: IpAddr) -> RequestFacts {
+pub(crate) fn facts_of(
+    request: &Request,
+    remote: IpAddr,
+    forwarded_for: Vec<String>,
+) -> RequestFacts {
     let header = |name: HeaderName| {
         let value = request.headers().get(name);
         value.map(|value| bounded(&String::from_utf8_lossy(value.as_bytes()))).unwrap_or_default()
@@ -31,6 +39,7 @@ pub(crate) fn facts_of(request: &Request, remote: IpAddr) -> RequestFacts {
     let decoded = path.contains('%').then(|| percent_decode_str(&path).decode_utf8_lossy());
     RequestFacts {
         address: address_text(remote),
+        forwarded_for,
         method: bounded(method),
         path: path_fact(decoded.as_ref().unwrap_or(&path)),
         user_agent: header(USER_AGENT),
@@ -97,9 +106,33 @@ pub(crate) fn path_fact(path: &str) -> String {
     bounded(&path_without_secrets(&path))
 }
 
-/// Returns the facts without cookies, which may be the secrets of other applications.
-pub(crate) fn for_the_record(facts: &RequestFacts) -> RequestFacts {
-    RequestFacts { cookies: String::new(), ..facts.clone() }
+/// Returns the facts without cookies, which may be the secrets of other applications, and without
+/// what the level cannot store.
+pub(crate) fn for_the_record(facts: &RequestFacts, level: Level) -> RequestFacts {
+    let mut recorded = RequestFacts { cookies: String::new(), ..facts.clone() };
+    if level < Level::SIX {
+        recorded.forwarded_for.clear();
+    }
+    recorded
+}
+
+/// Returns the facts as a job stores them. Level 5 has no field for the further addresses.
+pub(crate) fn for_job(mut facts: RequestFacts, level: Level) -> RequestFacts {
+    if level < Level::SIX && !facts.forwarded_for.is_empty() {
+        facts.cookies.extend([JOB_COOKIE, &facts.forwarded_for.join(",")]);
+        facts.forwarded_for.clear();
+    }
+    facts
+}
+
+/// Returns the facts of the request that has started a job.
+pub(crate) fn of_job(job: &JobRecord) -> RequestFacts {
+    let mut facts = job.facts.clone().unwrap_or_default();
+    if let Some((cookies, addresses)) = facts.cookies.rsplit_once(JOB_COOKIE) {
+        facts.forwarded_for = addresses.split(',').map(str::to_owned).collect();
+        facts.cookies = cookies.to_owned();
+    }
+    facts
 }
 
 fn foreign_cookies(request: &Request) -> String {

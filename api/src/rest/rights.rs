@@ -166,7 +166,9 @@ impl RightsRequest {
             let address: IpAddr = self.address.parse().map_err(|_invalid| {
                 Failure::new(ErrorCode::BadRequest, "Address: expected an IP address")
             })?;
-            Arc::make_mut(&mut facts.request).address = address.to_canonical().to_string();
+            let request = Arc::make_mut(&mut facts.request);
+            request.address = address.to_canonical().to_string();
+            request.forwarded_for.clear();
         }
         let time = match &self.time {
             Value::Null => String::new(),

@@ -36,7 +36,7 @@ use super::when_woken::when_woken;
 use crate::exchange::charged_response::hold_until_sent;
 use crate::exchange::read_pacer::ReadPacer;
 use crate::limits;
-use crate::request::client_address::client_address;
+use crate::request::client_address::{client_address, is_among};
 use crate::request::context::Transport;
 use crate::server::http2::header_guard::HeaderGuard;
 use crate::server::http2::stream_budget;
@@ -193,10 +193,6 @@ fn note_sender(
     let client = client_address(peer, headers, proxies);
     connection.forward_for(client);
     client
-}
-
-fn is_among(peer: IpAddr, networks: &[IpNet]) -> bool {
-    networks.iter().any(|network| network.contains(&peer.to_canonical()))
 }
 
 /// Waits until the connection should start its graceful shutdown.

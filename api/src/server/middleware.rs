@@ -34,7 +34,7 @@ use crate::auth::gate::admit_stranger;
 use crate::exchange::peers::allow_peers;
 use crate::exchange::put_headers::MTIME;
 use crate::exchange::wire::RestFailure;
-use crate::request::client_address::client_address;
+use crate::request::client_address::{client_address, forwarded_for};
 use crate::request::conditions::RequestConditions;
 use crate::request::context::{
     IDEMPOTENCY_KEY_HEADER, IdempotentRequest, REQUEST_ID_HEADER, RequestContext, Transport,
@@ -160,7 +160,9 @@ impl Middleware {
         let sent = find(headers, REQUEST_ID_HEADER).and_then(|value| value.to_str().ok());
         let id = request_id(sent, &self.random);
         let proxies = &app.options().trusted_proxies;
-        let remote = client_address(remote_or_unspecified(peer), headers, proxies);
+        let peer = remote_or_unspecified(peer);
+        let remote = client_address(peer, headers, proxies);
+        let further = forwarded_for(peer, headers, proxies)?;
         let repeatable = idempotency_of(request)?;
         check_single_host(request)?;
         let stated = RequestConditions::of_headers(headers)?;
@@ -169,7 +171,7 @@ impl Middleware {
         if s3_address.is_none() {
             remove_dot_segments(request);
         }
-        let mut facts = facts_of(request, remote);
+        let mut facts = facts_of(request, remote, further);
         if let Some(address) = &s3_address {
             facts.path = path_fact(&address.gate_path());
             facts.method = request.method().as_str().chars().take(limits::FACT_BYTES).collect();

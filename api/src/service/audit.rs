@@ -123,7 +123,7 @@ impl Service {
             _ => Bytes::new(),
         };
         Origin {
-            facts: Some(for_the_record(&proof.who().facts().request)),
+            facts: Some(for_the_record(&proof.who().facts().request, self.metadata().level())),
             workspace,
             profile: context.profile().to_owned(),
             node: self.metadata().node().0,

@@ -5,7 +5,8 @@ use bytes::Bytes;
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{
-    CancelJob, CreateJob, JobCommand, JobRecord, JobState, TokenKind, command, job_command,
+    CancelJob, CreateJob, JobCommand, JobRecord, JobState, RequestFacts, TokenKind, command,
+    job_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
 use skep_ports::error_code::{ErrorCode, Failure};
@@ -20,7 +21,7 @@ use crate::auth::rights::{
 use crate::limits;
 use crate::request::account;
 use crate::request::context::RequestContext;
-use crate::request::facts::for_the_record;
+use crate::request::facts::for_job;
 use crate::request::read_ids;
 use crate::service::files::transfer::TransferRequest;
 use crate::service::files::transfer::check_move;
@@ -365,7 +366,7 @@ impl Service {
         }
         let mut token = Bytes::new();
         let request = &proof.who().facts().request;
-        let mut facts = for_the_record(request);
+        let mut facts = RequestFacts { cookies: String::new(), ..RequestFacts::clone(request) };
         let is_large = parameters_json.len() > limits::LARGE_JOB_BYTES;
         // The turn is held until the job is stored, so that the next job's check counts this one.
         let _turn = match kind.has_work() {
@@ -395,7 +396,7 @@ impl Service {
             message: if is_finished { DONE.to_owned() } else { String::new() },
             rights_index: proof.index(),
             scopes: identity.scopes.clone(),
-            facts: Some(facts),
+            facts: Some(for_job(facts, self.metadata().level())),
             token,
             user_revision: identity.revision,
             credential: proof.who().credential(),

@@ -426,5 +426,10 @@ fn failure_for<A: Action, S: Subject>(
     {
         rejection.detail.clear();
     }
-    error.into()
+    let failure = Failure::from(error);
+    if failure.code != ErrorCode::Forbidden {
+        return failure;
+    }
+    let view = service.metadata().system_stale();
+    gate::blame_proxy(&view, proof.who(), A::ACTION, &proof.subject().resource(), failure)
 }

@@ -8,6 +8,7 @@ mod conditions;
 mod files;
 mod item_events;
 mod merges;
+mod proxies;
 mod rest_downloads;
 mod strangers;
 
@@ -40,7 +41,8 @@ impl Office {
             .request(words[0], words[1])
             .here()
             .remote(address)
-            .headers(&[("user-agent", "=tester"), ("x-forwarded-for", OFFICE)])
+            .header("user-agent", "=tester")
+            .header_if("x-forwarded-for", (address == OUTSIDE).then_some(OFFICE))
             .header_if("destination", words.get(2).copied())
             .header_if("depth", (words[0] == "PROPFIND").then_some("1"))
             .body(body.to_owned())

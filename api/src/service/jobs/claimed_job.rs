@@ -24,6 +24,7 @@ use super::{Service, job_id};
 use crate::app::remote_or_unspecified;
 use crate::limits;
 use crate::request::context::RequestContext;
+use crate::request::facts;
 use crate::service::{command_of, id_bytes};
 
 /// The progress to include in the next report.
@@ -131,7 +132,7 @@ impl ClaimedJob {
     pub(crate) fn context(&self) -> RequestContext {
         let id = format!("job-{}", self.id());
         let remote = remote_or_unspecified(self.job.from.parse().ok());
-        RequestContext::with_facts(id.into(), remote, self.job.facts.clone().unwrap_or_default())
+        RequestContext::with_facts(id.into(), remote, facts::of_job(&self.job))
             .with_conditions(self.submitted.tokens_only())
             .waiting(limits::JOB_READ_WAIT)
     }

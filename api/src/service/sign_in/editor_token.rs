@@ -9,6 +9,7 @@ use skep_ports::error_code::Failure;
 use super::sessions::NewToken;
 use crate::app::Caller;
 use crate::auth::steps;
+use crate::request::facts::for_the_record;
 
 /// Issues a token with one scope. It is not part of the caller's session, because an editor saves
 /// after the last tab has closed. It does end with a personal token that has asked for it. Its
@@ -26,6 +27,7 @@ pub(crate) async fn issue(
         steps::check_renewable(caller.view(), used)?;
     }
     let used = used.unwrap_or_default();
+    let recorded = for_the_record(&caller.facts().request, caller.service().metadata().level());
     let parent = TokenRecord {
         issuer_hash: if used.kind() == TokenKind::Personal { used.hash } else { Bytes::new() },
         impersonator: used.impersonator,
@@ -34,6 +36,7 @@ pub(crate) async fn issue(
         user_revision: user.revision,
         label: file_name.to_owned(),
         scopes: vec![scope],
+        forwarded_for: recorded.forwarded_for,
         ..TokenRecord::default()
     };
     let context = caller.context().continued();

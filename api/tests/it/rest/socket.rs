@@ -12,6 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use tokio_util::sync::CancellationToken;
 
@@ -37,8 +38,20 @@ impl Server {
     }
 
     pub(crate) async fn connect(&self, path: &str) -> WebSocketStream<TcpStream> {
+        self.connect_with(path, &[]).await
+    }
+
+    pub(crate) async fn connect_with(
+        &self,
+        path: &str,
+        headers: &[(&'static str, &str)],
+    ) -> WebSocketStream<TcpStream> {
+        let mut request = format!("ws://here{path}").into_client_request().expect("an address");
+        for (name, value) in headers {
+            request.headers_mut().append(*name, value.parse().expect("a value"));
+        }
         let stream = TcpStream::connect(self.address).await.expect("it listens");
-        client_async(format!("ws://here{path}"), stream).await.expect("it speaks WebSocket").0
+        client_async(request, stream).await.expect("it speaks WebSocket").0
     }
 
     /// Stops listening. Unlike [`Self::stop`], this lets the node accept sockets again later.

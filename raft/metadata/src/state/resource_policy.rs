@@ -126,19 +126,19 @@ impl Subjects {
         self.profile == UserProfile::Admin
     }
 
-    fn are_meant_by(&self, row: &ResourcePolicy, action: ObjectAction) -> bool {
+    fn are_meant_by(&self, row: &ResourcePolicy, action: ObjectAction, address: &str) -> bool {
         let denies_owner = |owner: &Self| !row.allow && owner.are_named_in(row);
         action.is_in(row)
             && (self.are_named_in(row) || self.of_owner.as_deref().is_some_and(denies_owner))
-            && self.meet_conditions_of(row)
+            && self.meet_conditions_of(row, address)
     }
 
-    fn meet_conditions_of(&self, row: &ResourcePolicy) -> bool {
+    fn meet_conditions_of(&self, row: &ResourcePolicy, address: &str) -> bool {
         if row.conditions_json.is_empty() {
             return true;
         }
         let known = JsonConditions::parse(&row.conditions_json).ok().zip(self.facts.as_ref());
-        known.map_or(!row.allow, |(conditions, facts)| conditions.hold(facts))
+        known.map_or(!row.allow, |(conditions, facts)| conditions.hold(facts, address))
     }
 
     fn are_named_in(&self, row: &ResourcePolicy) -> bool {
@@ -160,12 +160,17 @@ impl Subjects {
 
 /// Returns true if a row allows the action to one of the subjects, and none denies it.
 pub fn may<'a>(
-    rows: impl IntoIterator<Item = &'a ResourcePolicy>,
+    rows: impl IntoIterator<Item = &'a ResourcePolicy, IntoIter: Clone>,
     subjects: &Subjects,
     action: ObjectAction,
 ) -> bool {
-    let mut meant = rows.into_iter().filter(|row| subjects.are_meant_by(row, action)).peekable();
-    meant.peek().is_some() && meant.all(|row| row.allow)
+    let rows = rows.into_iter();
+    let may_from = |address: &str| {
+        let is_meant = |row: &&ResourcePolicy| subjects.are_meant_by(row, action, address);
+        let mut meant = rows.clone().filter(is_meant).peekable();
+        meant.peek().is_some() && meant.all(|row| row.allow)
+    };
+    subjects.facts.as_ref().map_or_else(|| may_from(""), |facts| facts.addresses().all(&may_from))
 }
 
 /// Returns true if a namespace denies something to the members of a role or team.

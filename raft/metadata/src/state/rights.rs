@@ -67,6 +67,14 @@ pub struct Facts {
     pub now_micros: u64,
 }
 
+impl Facts {
+    /// Returns the addresses from which the request may come. It gets only what all of them get.
+    pub fn addresses(&self) -> impl Iterator<Item = &str> {
+        let all = std::iter::once(&self.request.address).chain(&self.request.forwarded_for);
+        all.map(String::as_str)
+    }
+}
+
 /// An authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {

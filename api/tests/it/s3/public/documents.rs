@@ -77,6 +77,7 @@ fn refused() -> Vec<(String, &'static str)> {
         ("Resource", json!(format!("{BUCKET}/*.png")), LEFT_OUT),
         ("Resource", json!(format!("{BUCKET}/${{aws:username}}/*")), LEFT_OUT),
         ("Resource", json!(many), LEFT_OUT),
+        ("Condition", json!({"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}}), LEFT_OUT),
         ("Condition", json!({"Bool": {"aws:SecureTransport": true}}), LEFT_OUT),
         ("Condition", json!({"StringLike": {"s3:prefix": "pub/*"}}), LEFT_OUT),
         ("Conditions", json!({}), WRONG),

@@ -5,7 +5,7 @@
 //!
 //! Invariants: a call is refused unless a rule allows it, and one rule that denies beats all that
 //! allow. If a stored rule cannot be understood, it applies if it denies, and is ignored if it
-//! allows.
+//! allows. A request with several addresses gets only what each of them would get alone.
 
 mod call;
 mod condition;
@@ -189,23 +189,36 @@ impl Rules {
     /// # Errors
     /// [`Closed`] if the request is refused.
     pub fn admit(&self, person: &Person, facts: &Facts) -> Result<(), Closed> {
+        let refusals = facts.addresses().filter_map(|it| self.admit_from(person, facts, it).err());
+        // A ban comes first, because callers excuse some calls that merely no rule allows.
+        let firmest = refusals.min_by_key(|closed| (!closed.is_sign_in, closed.rule.is_none()));
+        firmest.map_or(Ok(()), Err)
+    }
+
+    fn admit_from(&self, person: &Person, facts: &Facts, address: &str) -> Result<(), Closed> {
         let call = Call::of(person, facts);
         let of_owner = person.owner.as_deref().map(|owner| Call::of(owner, facts));
         for sign_in in person.is_user().then_some(&call).into_iter().chain(&of_owner) {
-            pass(&self.sign_ins, sign_in, "oidc", "login")
+            pass(&self.sign_ins, sign_in, address, "oidc", "login")
                 .map_err(|closed| Closed { is_sign_in: true, ..closed })?;
         }
-        pass(&self.calls, &call, &call.resource, call.method)
+        pass(&self.calls, &call, address, &call.resource, call.method)
     }
 }
 
-fn pass(rules: &[Rule], call: &Call<'_>, resource: &str, action: &str) -> Result<(), Closed> {
+fn pass(
+    rules: &[Rule],
+    call: &Call<'_>,
+    address: &str,
+    resource: &str,
+    action: &str,
+) -> Result<(), Closed> {
     let decisive = rules.iter().find(|rule| {
         rule.may_cover(resource)
             && rule.names(call.person)
             && rule.covers(resource)
             && rule.has_action(action)
-            && rule.holds_for(call)
+            && rule.holds_for(call, address)
     });
     if decisive.is_some_and(|rule| rule.allows) {
         return Ok(());

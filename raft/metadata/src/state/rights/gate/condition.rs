@@ -52,6 +52,7 @@ pub(super) struct RequestTest {
 #[derive(Debug)]
 enum FactTest {
     Text(fn(&RequestFacts) -> &str, Arc<Pattern>),
+    Address(Arc<Pattern>),
     Networks(Vec<IpNet>),
     /// The range is in seconds since the Unix epoch.
     Period(Range<u64>),
@@ -59,15 +60,15 @@ enum FactTest {
 }
 
 impl RequestTest {
-    pub(super) fn holds(&self, facts: &Facts) -> bool {
+    /// Tests the request as if it came from `address`, which is one of [`Facts::addresses`].
+    pub(super) fn holds(&self, facts: &Facts, address: &str) -> bool {
         let seconds = facts.now_micros / 1_000_000;
         let passes = match &self.test {
             FactTest::Text(fact, pattern) => pattern.matches(fact(&facts.request)),
-            FactTest::Networks(networks) => {
-                facts.request.address.parse::<IpAddr>().is_ok_and(|address| {
-                    networks.iter().any(|network| network.contains(&address.to_canonical()))
-                })
-            }
+            FactTest::Address(pattern) => pattern.matches(address),
+            FactTest::Networks(networks) => address.parse::<IpAddr>().is_ok_and(|address| {
+                networks.iter().any(|network| network.contains(&address.to_canonical()))
+            }),
             FactTest::Period(period) => period.contains(&seconds),
             FactTest::Hours(hours) => hours.contains(seconds),
         };
@@ -92,10 +93,9 @@ impl Condition {
             ("ServerTime" | "ClientTime", _) => FactTest::Period(given.period()?),
             ("RemoteAddress", "CIDRCondition") => FactTest::Networks(given.networks()?),
             // Match the whole address: a substring search would find `::1` in `2001:db8::1`.
-            ("RemoteAddress", _) => FactTest::Text(
-                |request| &request.address,
-                Pattern::cached(&pattern::whole(&given.expression()?))?,
-            ),
+            ("RemoteAddress", _) => {
+                FactTest::Address(Pattern::cached(&pattern::whole(&given.expression()?))?)
+            }
             // The path is composed, so no other spelling would match.
             (key @ "RequestURI", _) => {
                 FactTest::Text(fact_named(key)?, Pattern::cached(&composed(&given.expression()?))?)

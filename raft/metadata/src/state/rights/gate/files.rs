@@ -194,6 +194,14 @@ impl Rules {
                 denied |= bits_of(rule);
             }
         }
+        // A rule that allows counts only for the addresses for which it holds.
+        if let Some(facts) = asking.facts.filter(|it| !it.request.forwarded_for.is_empty()) {
+            for address in facts.addresses() {
+                let rules = self.files.iter().filter(applies);
+                let allowing = rules.filter(|it| it.allows && it.holds_from(facts, address));
+                limit.rights &= allowing.fold(0, |all, rule| all | bits_of(rule));
+            }
+        }
         limit.rights &= !denied;
         limit
     }

@@ -28,8 +28,8 @@ impl JsonConditions {
         all.iter().map(parse).collect::<Result<_, _>>().map(Self)
     }
 
-    pub(crate) fn hold(&self, facts: &Facts) -> bool {
-        self.0.iter().all(|test| test.holds(facts))
+    pub(crate) fn hold(&self, facts: &Facts, address: &str) -> bool {
+        self.0.iter().all(|test| test.holds(facts, address))
     }
 }
 

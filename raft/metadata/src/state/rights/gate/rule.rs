@@ -110,18 +110,23 @@ impl Rule {
         any_matches(&self.actions, action)
     }
 
-    /// Evaluates the conditions on the request. If `facts` is `None`, assumes the result that gives
-    /// the caller more access.
+    /// Returns true if the conditions on the request hold for any of its addresses. If `facts` is
+    /// `None`, assumes the result that gives the caller more access.
     pub(super) fn holds(&self, facts: Option<&Facts>) -> bool {
-        self.request_tests.iter().all(|test| facts.map_or(self.allows, |facts| test.holds(facts)))
+        let Some(facts) = facts else { return self.allows || self.request_tests.is_empty() };
+        facts.addresses().any(|address| self.holds_from(facts, address))
     }
 
-    pub(super) fn holds_for(&self, call: &Call<'_>) -> bool {
+    pub(super) fn holds_from(&self, facts: &Facts, address: &str) -> bool {
+        self.request_tests.iter().all(|test| test.holds(facts, address))
+    }
+
+    pub(super) fn holds_for(&self, call: &Call<'_>, address: &str) -> bool {
         self.request_tests.iter().all(|test| {
             if call.ignores_time && test.is_on_time() {
                 self.allows
             } else {
-                test.holds(call.facts)
+                test.holds(call.facts, address)
             }
         })
     }
