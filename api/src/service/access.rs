@@ -12,6 +12,7 @@ mod abandoned_locks;
 pub(crate) mod acl;
 pub(crate) mod acl_rows;
 pub(crate) mod closed_names;
+pub(crate) mod example_policies;
 pub(crate) mod explanation;
 pub(crate) mod file_rules;
 mod grant_edit;

@@ -5,6 +5,7 @@ mod audit_log;
 mod audited_changes;
 mod calls;
 mod conditions;
+mod examples;
 mod files;
 mod item_events;
 mod merges;

@@ -290,6 +290,7 @@ async fn a_lock_out_is_undone(operator: &Operator) {
     assert!(operator.try_run(&put).unwrap_err().contains("fetch it again"));
     assert!(operator.0.client(0).token().await.is_err(), "the administrator is locked out");
     operator.shows("policy show oidc-actions-policies", &["deny", "login"]);
+    operator.shows("policy show no-access-after-acl-policy", &["2031-01-01T00:00+0000"]);
     operator.refuses("policy reset missing", "no such policy group");
     let show = "policy show oidc-actions-policies";
     operator.confirm("policy reset oidc-actions-policies", show, "what they deny");

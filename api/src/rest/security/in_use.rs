@@ -8,6 +8,7 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::PolicyGroupRecord;
 use skep_ports::error_code::{ErrorCode, Failure};
 
+use crate::service::access::example_policies::made_up_values;
 use crate::service::people::identity::record_id;
 
 const NAMED_MAX: usize = 10;
@@ -42,10 +43,16 @@ pub(super) fn check(view: &SystemView, draft: &PolicyGroupRecord) -> Result<(), 
         grants.truncate(NAMED_MAX);
         grants.push("…".to_owned());
     }
-    let why = format!(
-        "without this rule, these would lose their access: {}; first give them another policy, or \
-         none",
-        grants.join(", ")
-    );
+    let grants = grants.join(", ");
+    let why = match made_up_values(&draft.uuid).filter(|_| draft.rules.is_empty()) {
+        Some(values) => format!(
+            "after a reset, this policy would mean {values} for these: {grants}; first give them \
+             another policy, or none"
+        ),
+        None => format!(
+            "without this rule, these would lose their access: {grants}; first give them another \
+             policy, or none"
+        ),
+    };
     Err(Failure::new(ErrorCode::Conflict, why))
 }

@@ -25,6 +25,7 @@ use crate::auth::duties::oversee;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number, seconds};
 use crate::rest::messages::DoneResponse;
+use crate::service::access::example_policies::made_up_values;
 use crate::service::access::file_rules;
 use crate::service::access::security::dry_run::JudgedLines;
 use crate::service::audit::export::uuid_text;
@@ -199,7 +200,9 @@ pub(crate) async fn delete_policy_group(
 ) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
-    if !uri.query().is_some_and(|query| query.split('&').any(|it| it == "force=true")) {
+    let is_forced = uri.query().is_some_and(|query| query.split('&').any(|it| it == "force=true"));
+    // The reset of an example could prolong a grant, so it cannot be forced.
+    if !is_forced || made_up_values(&uuid).is_some() {
         let emptied = PolicyGroupRecord { uuid: uuid.clone(), ..PolicyGroupRecord::default() };
         super::in_use::check(caller.view(), &emptied)?;
     }

@@ -15,7 +15,7 @@ use skep_ports::error_code::{ErrorCode, Failure};
 
 use super::acl_rows::{AclAction, AclFilter, AclNode, AclRow, AclRows, DATASOURCE_ROOT};
 use super::grant_edit::GrantEdit;
-use super::{file_rules, open_alone, policy_row};
+use super::{example_policies, file_rules, open_alone, policy_row};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::limits;
 use crate::request::context::RequestContext;
@@ -144,6 +144,9 @@ impl Service {
             } else {
                 edit.set(&row, &new.together, inherited)?
             };
+            if grant.policy_group != was.policy_group {
+                example_policies::check_new(view, &grant.policy_group)?;
+            }
             if let Some(file) = chain.last().filter(|_| is_file && !new.even_on_file) {
                 file_rules::check_grant(&was, &grant, *file)?;
             }

@@ -59,7 +59,7 @@ async fn a_new_row_that_withholds_reading_needs_a_folder() {
         ("read=0", "move the file"),
         ("write=0", "move the file"),
         ("write=0 read=0", "move the file"),
-        ("read=1 policy=office-hours-access-acl-policy", "move the file"),
+        ("read=1 policy=no-external-access-acl-policy", "move the file"),
         ("write=1", "send read first"),
     ] {
         let mut row = office.rows_for_bob(PAY, rows).await;
@@ -83,7 +83,7 @@ async fn a_new_row_that_withholds_reading_needs_a_folder() {
     }
     assert!(office.file_warnings().await.is_empty());
     office.expect(bob, &format!("GET {PAY} 200\nPUT {PAY} x 403")).await;
-    for rows in ["read=0", "policy=office-hours-access-acl-policy"] {
+    for rows in ["read=0", "policy=no-external-access-acl-policy"] {
         let row = office.rows_for_bob(PAY, rows).await;
         assert_eq!(node.status_as(admin, "PUT", "/a/acl", row).await, 400, "{rows}");
     }

@@ -34,7 +34,7 @@ const RULE_COLUMNS: [Column; 6] = [
     ("effect", "/effect", text),
     ("subjects", "/subjects", text),
     ("actions", "/actions", text),
-    ("conditions", "/conditions", count),
+    ("conditions", "/conditions", conditions),
     ("resources", "/resources", text),
 ];
 
@@ -111,6 +111,14 @@ pub(in crate::cli) fn run(arguments: &PolicyArguments) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// Formats a rule's conditions with their values.
+fn conditions(all: &Value) -> String {
+    let shown = all.as_object().into_iter().flatten().map(|(key, condition)| {
+        format!("{key} {} {}", text(&condition["type"]), text(&condition["jsonOptions"]))
+    });
+    text(&json!(shown.collect::<Vec<_>>()))
 }
 
 fn all(target: &RestTarget) -> Result<Vec<Value>, CliError> {

@@ -13,10 +13,10 @@
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import ItemPath from '../ItemPath.svelte';
-  import { listGrantPolicies } from '../policies/rules';
   import { listClosedPaths } from './closed-paths';
   import ClosedPaths from './ClosedPaths.svelte';
   import ClosePath from './ClosePath.svelte';
+  import { listGrantPolicies, ownPolicyId, valuesText } from './grant-policies';
   import {
     ACCESS,
     defaultAccessIn,
@@ -63,12 +63,15 @@
   const policies = liveResource(listGrantPolicies);
   const closed = liveResource((signal) => listClosedPaths(workspace, signal));
 
+  const policyOf = (rows: Row[]) =>
+    policies.value?.find(({ Uuid }) => Uuid === valuesOf(rows).policy);
+
   function accessOf(rows: Row[]) {
     const { read, write, deny, policy } = valuesOf(rows);
     if (deny) return t`Blocked in every workspace`;
     const level = ACCESS[rightsOf(rows)] ?? t`Can only upload`;
     if (!policy) return level;
-    const limit = t`Limited by the policy “${policies.value?.[policy] ?? policy}”`;
+    const limit = t`Limited by the policy “${policyOf(rows)?.Name ?? policy}”`;
     return read || write ? `${level} · ${limit}` : limit;
   }
 
@@ -85,6 +88,10 @@
       '/a/acl/bulk/delete',
       { RoleID, WorkspaceID, NodeID, Action: WorkspaceID ? undefined : { Name: 'deny' } },
     ]);
+    const own = ownPolicyId(workspace, rows[0].RoleID);
+    const limited = grants.value!.list.filter((entry) => valuesOf(entry).policy === own);
+    if (limited.length === 1 && policyOf(rows)?.Uuid === own)
+      calls.push(['DELETE', `/a/policy/${own}`]);
     openDialog(ChangeDialog, {
       title: t`Remove this entry?`,
       text: t`The access of their other groups and roles applies again.`,
@@ -109,6 +116,7 @@
       <ul class="people">
         {#each list as rows (rows[0].ID)}
           {const [row] = $derived(rows)}
+          {const values = $derived(valuesText(policyOf(rows)))}
           <li>
             <span class="grow">
               <SubjectName subject="role:{row.RoleID}" />
@@ -127,6 +135,7 @@
                   </span>
                 {/each}
               {/if}
+              {#if values}<span class="detail">{values}</span>{/if}
               {#if row.Action.Name === 'deny' && closed.value}<ClosePath
                   {workspace}
                   block={row}

@@ -9,6 +9,7 @@
   import Checkbox from '../../ui/Checkbox.svelte';
   import Dialog from '../../ui/Dialog.svelte';
   import TextField from '../../ui/TextField.svelte';
+  import { send, type Call } from '../calls';
   import { closingRule, closingText, groupOf } from './closed-paths';
   import type { Workspace } from './workspaces';
 
@@ -17,11 +18,13 @@
     file: Item;
     /** The body of `PUT /a/acl`, without its entry. */
     row: { RoleID: string; WorkspaceID: string };
+    /** The calls that store the policy which `row` names. */
+    storing: Call[];
     isBlock: boolean;
     onmoved: () => void;
     onclose: () => void;
   }
-  let { workspace, file, row, isBlock, onmoved, onclose }: Props = $props();
+  let { workspace, file, row, storing, isBlock, onmoved, onclose }: Props = $props();
 
   const suggestion = () => t`${splitName(file).stem} (closed)`;
   let name = $state(suggestion());
@@ -56,6 +59,7 @@
 
   async function enclose() {
     closing = closesPath ? await closingGroup() : undefined;
+    await send(storing);
     const Path = `${parentOf(file.path)}/${name}`;
     const folder = itemOfNode(await batch({ Type: 'CREATE_FOLDER', Path }));
     isMoved = await moveInto(folder).catch(async (error) => {

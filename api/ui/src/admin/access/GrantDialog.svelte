@@ -14,8 +14,10 @@
   import SelectField from '../../ui/SelectField.svelte';
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
-  import { listGrantPolicies } from '../policies/rules';
   import EncloseFile from './EncloseFile.svelte';
+  import { ASKING, listGrantPolicies, ownPolicyId, timeRule } from './grant-policies';
+  import PolicyField from './PolicyField.svelte';
+  import { conditionOf, emptyTimes } from './times';
   import { ACCESS, rightsOf, valuesOf, type Workspace } from './workspaces';
 
   interface Props {
@@ -29,6 +31,7 @@
   let party = $state.raw<Party>();
   let access = $state('r');
   let policy = $state('');
+  let times = $state(emptyTimes());
   let path = $state('');
 
   const roles = resource(listRoles);
@@ -52,10 +55,15 @@
     ),
   );
 
+  /** All entries of a party have the same policy. */
+  const presentPolicy = $derived(valuesOf(rows.filter((row) => row.RoleID === party?.Uuid)).policy);
+  const ownPolicy = $derived(ownPolicyId(workspace, party?.Uuid ?? ''));
+  const policyId = $derived(policy in ASKING ? ownPolicy : policy);
+
   function onpick(picked: Party) {
+    const chosen = policy === presentPolicy ? '' : policy;
     party = picked;
-    // All entries of a party have the same policy.
-    policy = valuesOf(rows.filter(({ RoleID }) => RoleID === picked.Uuid)).policy ?? policy;
+    policy = presentPolicy ?? chosen;
     if (present.length === 0 || isBlock) return;
     const shown = rightsOf(present);
     if (shown in ACCESS) access = shown;
@@ -67,12 +75,27 @@
     const Actions = [
       { Name: 'write', Value: access === 'rw' ? '1' : '0' },
       { Name: 'read', Value: access ? '1' : '0' },
-      ...(policy && canLimit ? [{ Name: 'policy', Value: policy }] : []),
+      ...(policy && canLimit ? [{ Name: 'policy', Value: policyId }] : []),
     ];
     return { Actions };
   });
+  const storing = $derived.by((): Call[] => {
+    if (!canLimit || !(policy in ASKING)) return [];
+    const rule = timeRule(`${party?.Label} · ${workspace.Label}`, conditionOf(policy, times));
+    const group = { Uuid: ownPolicy, Name: ASKING[policy], ResourceGroup: 'acl', Policies: [rule] };
+    return [['PUT', '/a/policy', group]];
+  });
+  const dropping: Call[] = $derived(
+    canLimit && presentPolicy === ownPolicy && policyId !== ownPolicy
+      ? [['DELETE', `/a/policy/${ownPolicy}`]]
+      : [],
+  );
   const row = $derived({ RoleID: party?.Uuid ?? '', WorkspaceID: workspace.UUID, ...change });
-  const calls: Call[] = $derived([['PUT', '/a/acl', { ...row, NodeID: folder.value?.id }]]);
+  const calls: Call[] = $derived([
+    ...storing,
+    ['PUT', '/a/acl', { ...row, NodeID: folder.value?.id }],
+    ...dropping,
+  ]);
 
   /** A policy on the party's entry for the whole workspace limits more than one file. */
   const hasWholeEntry = $derived(
@@ -85,8 +108,11 @@
       !folder.error &&
       (!canLimit || (!!policy && !hasWholeEntry)),
   );
-  const enclose = () =>
-    openDialog(EncloseFile, { workspace, file: folder.value!, row, isBlock, onmoved: onclose });
+  function enclose({ currentTarget }: { currentTarget: HTMLButtonElement }) {
+    if (!currentTarget.form!.reportValidity()) return;
+    const file = folder.value!;
+    openDialog(EncloseFile, { workspace, file, row, storing, isBlock, onmoved: onclose });
+  }
 </script>
 
 <ChangeDialog
@@ -94,7 +120,7 @@
   action={t`Save access`}
   disabled={!party || folder.loading || !!folder.error || (isBlock && !path) || hidesFile}
   {calls}
-  values={[party, access, policy, path]}
+  values={[party, access, policy, times, path]}
   {onclose}
 >
   <PartyPicker
@@ -113,12 +139,14 @@
     hint={folder.error ? messageOf(folder.error) : pathHint}
     bind:value={path}
   />
-  {#if canLimit}<SelectField
-      label={t`Limit by a policy`}
-      hint={t`It limits all their entries in this workspace, but not access through other groups or roles.`}
-      options={{ '': t`No policy`, ...policies.value }}
+  {#if canLimit}
+    <PolicyField
+      groups={policies.value ?? []}
+      present={presentPolicy}
       bind:value={policy}
-    />{/if}
+      bind:times
+    />
+  {/if}
   {#if hidesFile}
     <p class="note is-warn" role="status">
       {t`A single file can’t be closed, because the copies that programs write beside it would stay open.`}

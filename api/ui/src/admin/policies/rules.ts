@@ -37,16 +37,6 @@ export async function checkGroup({ Uuid, Policies }: PolicyGroup) {
   refuseIfChanged(Policies, latest?.Policies ?? []);
 }
 
-export async function listGrantPolicies(signal: AbortSignal): Promise<Record<string, string>> {
-  const groups = await listGroups(signal);
-  const isOnGrants = (rule: Rule) => rule.subjects.some((subject) => subject.startsWith('policy:'));
-  return Object.fromEntries(
-    groups
-      .filter(({ Policies }) => Policies.some(isOnGrants))
-      .map(({ Uuid, Name }) => [Uuid, Name]),
-  );
-}
-
 export const FILE_ACTIONS = {
   read: t`viewing`,
   download: t`downloading`,
@@ -80,7 +70,7 @@ export const TESTS: Record<string, [option: string, is: string, isNot: string]> 
 const FACTS: Record<string, string> = {
   RemoteAddress: t`the IP address`,
   ServerTime: t`the time`,
-  ClientTime: t`the person’s time`,
+  ClientTime: t`the time`,
   UserAgent: t`the app`,
   NodeMetaName: t`the file name`,
   NodeMetaExtension: t`the file extension`,
@@ -92,7 +82,7 @@ const FACTS: Record<string, string> = {
 
 export const factOf = (key: string) => FACTS[key] ?? key;
 
-const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+export const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
 const nextYear = new Date().getFullYear() + 1;
 
 /** New conditions start with an example. Those on texts ignore case. */
@@ -143,7 +133,8 @@ export function conditionText(key: string, { type, jsonOptions }: Condition) {
   const [option, is, isNot] = TESTS[type];
   const options = JSON.parse(jsonOptions);
   const value = valueText(key, type, String(options[option]));
-  return `${factOf(key)} ${options.not ? isNot : is} ${value}${options.zone ? ` (${options.zone})` : ''}`;
+  const zone = type === 'OfficeHoursCondition' ? ` (${options.zone || 'UTC'})` : '';
+  return `${factOf(key)} ${options.not ? isNot : is} ${value}${zone}`;
 }
 
 export function newDraft(kind: string): Draft {
