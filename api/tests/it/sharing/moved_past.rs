@@ -2,6 +2,7 @@
 
 mod bins;
 mod comments;
+mod old_logs;
 mod reopened;
 
 use serde_json::{Value, json};
