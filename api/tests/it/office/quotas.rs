@@ -76,14 +76,14 @@ impl Office {
             let headers = [(LOCK, "a"), ("x-cool-wopi-isexitsave", is_last)];
             let saved = self.wopi(&session, "PUT", &headers, &"x".repeat(size)).await;
             assert_eq!(saved.status, 200, "{owner:?}: {}", saved.text());
-            assert_eq!(self.info(&session).await["UserCanWrite"], true);
+            assert_eq!(self.info(&session).await["UserCanWrite"], true, "{path}");
         }
-        assert_eq!(self.dav(who, "GET", path, "").await.body.len(), 300_000);
+        assert_eq!(self.dav(who, "GET", path, "").await.body.len(), 300_000, "{path}");
         assert_eq!(self.read_only_reason(who, path).await, "Quota", "{owner:?}");
         self.expect(who, &format!("PUT {path}.new more 507")).await;
         self.expect_wopi(&session, "PUT a 200\nUNLOCK a 200").await;
         self.set_quota(owner, "0").await;
-        assert_eq!(self.read_only_reason(who, path).await, Value::Null);
+        assert_eq!(self.read_only_reason(who, path).await, Value::Null, "{path}");
     }
 }
 

@@ -18,7 +18,7 @@ impl Office {
     pub(super) async fn exit_save(&self, session: &EditorSession, text: &str) -> u16 {
         let headers = [(LOCK, "a"), ("x-cool-wopi-isexitsave", "true")];
         let status = self.wopi(session, "PUT", &headers, text).await.status;
-        assert_eq!(self.wopi(session, "PUT", &headers, text).await.status, status);
+        assert_eq!(self.wopi(session, "PUT", &headers, text).await.status, status, "the last save");
         status.as_u16()
     }
 
@@ -67,7 +67,7 @@ async fn the_text_goes_home_if_its_author_may_still_download_the_document() {
             "locked" => office.expect(ana, &format!("LOCK {file} 200")).await,
             "deleted" => office.expect(ana, &format!("DELETE {file} 204")).await,
             "moved" => {
-                office.expect(bob, &format!("MOVE {file} personal-files/plan.txt 201")).await
+                office.expect(bob, &format!("MOVE {file} personal-files/plan.txt 201")).await;
             }
             "read" => drop(office.set(&bob.id, "read", "common-files/read").await),
             _ => office.freeze("pydiods1").await,

@@ -127,7 +127,7 @@ async fn check_fates(node: &Node, folder: &str, expected: fn(Fates) -> Fate) -> 
     let mut blocked = 0;
     for Sample { name, bytes, fates } in samples() {
         let url = format!("/dav/{folder}/{name}");
-        assert_eq!(node.dav("PUT", &url, &[], bytes).await.status, 201);
+        assert_eq!(node.dav("PUT", &url, &[], bytes).await.status, 201, "{url}");
         let answer = node.dav("GET", &url, &[("range", "bytes=0-0")], "").await;
         let fate = match answer.status.as_u16() {
             206 => Served,

@@ -27,7 +27,7 @@ const FROM_OFFICE: Route<'_> = (PROXY, &[(FOR, OFFICE)]);
 const FROM_OUTSIDE: Route<'_> = (PROXY, &[(FOR, OUTSIDE)]);
 
 async fn start(level: Level) -> Office {
-    let trusted_proxies = vec![format!("{LISTED}/32").parse().unwrap()];
+    let trusted_proxies = vec![format!("{LISTED}/32").parse().expect("a network")];
     let options = AppOptions { trusted_proxies, ..AppOptions::default() };
     let office = Office::on(Node::start_at_level(level, options).await).await;
     office.create(&[FILE, "common-files/d/inner/b.txt", "common-files/to"]).await;
@@ -35,7 +35,7 @@ async fn start(level: Level) -> Office {
 }
 
 async fn call(node: &Node, by: By<'_>, route: Route<'_>, line: &str, body: &Value) -> TestResponse {
-    let (method, path) = line.split_once(' ').unwrap();
+    let (method, path) = line.split_once(' ').expect("a method and a path");
     by.request(method, path).here().remote(route.0).headers(route.1).json(body).send(node).await
 }
 

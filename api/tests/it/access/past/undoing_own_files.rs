@@ -14,8 +14,8 @@ use crate::people_fixtures::{Person, column};
 async fn play(office: &Office, who: &Person, folder: &str, script: &str) {
     for line in script.split(", ") {
         let mut words = line.split(' ');
-        let method = words.next().unwrap();
-        let path = format!("{folder}/{}", words.next().unwrap());
+        let method = words.next().expect("a method");
+        let path = format!("{folder}/{}", words.next().expect("a name"));
         let extra = words.next().unwrap_or_default();
         let extra = if method == "MOVE" { format!("{folder}/{extra}") } else { extra.to_owned() };
         let answer = office.dav(who, method, &path, &extra).await;

@@ -13,7 +13,7 @@ async fn start() -> Provider {
     let node = &provider.node;
     provider.configure(json!({})).await;
     sign_in(&provider, &["all", "sales", "temps"]).await;
-    assert_eq!(node.dav("MKCOL", "/dav/common-files/hr", &[], "").await.status, 201);
+    assert_eq!(node.dav("MKCOL", "/dav/common-files/hr", &[], "").await.status, 201, "the folder");
     let folder = call(node, "GET", "/a/tree/stat/common-files/hr", Value::Null).await;
     for role in ["sales", "temps"] {
         set_right(node, role, "deny", &text_of(&folder["Node"]["Uuid"])).await;
