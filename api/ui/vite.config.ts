@@ -10,6 +10,22 @@ const inlineIcons: Plugin = {
     html.replace('<!-- icons -->', readFileSync('src/ui/icons.svg', 'utf8')),
 };
 
+/** Lists a catalogue's keys apart from its texts, because each language compresses better alone. */
+const packCatalogues: Plugin = {
+  name: 'pack-catalogues',
+  enforce: 'post',
+  transform: {
+    filter: { id: /\/src\/language\/[\w-]+\.json$/ },
+    handler(_, id) {
+      const catalogue = JSON.parse(readFileSync(id, 'utf8')) as Record<string, unknown>;
+      const code = `const keys = ${JSON.stringify(Object.keys(catalogue))};
+        const texts = ${JSON.stringify(Object.values(catalogue))};
+        export default Object.fromEntries(keys.map((key, index) => [key, texts[index]]));`;
+      return { code, map: null, moduleType: 'js' };
+    },
+  },
+};
+
 /** Stores compressed variants, so that the server never compresses at run time. */
 const compress: Plugin = {
   name: 'compress',
@@ -29,7 +45,7 @@ const compress: Plugin = {
 const ENTRY = /\/(index\.html|src\/main\.ts)$/;
 
 export default defineConfig(({ mode }) => ({
-  plugins: [svelte(), inlineIcons, compress],
+  plugins: [svelte(), inlineIcons, packCatalogues, compress],
   build: {
     assetsDir: '_/a',
     manifest: true,

@@ -49,6 +49,8 @@ export async function preloadScreens(hasConsole: boolean) {
       () => import('./admin/operations/BackupState.svelte'),
       admin,
       () => import('./admin/people/ImportDialog.svelte'),
+      () => import('./admin/access/GrantDialog.svelte'),
+      () => import('./admin/sign-in/ConnectorDialog.svelte'),
     );
   for (const load of loads) await load().catch(() => {});
 }

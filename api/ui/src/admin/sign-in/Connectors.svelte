@@ -11,14 +11,13 @@
   import { skep } from '../calls';
   import { asking, editing } from '../menu';
   import State from '../State.svelte';
-  import ConnectorDialog from './ConnectorDialog.svelte';
   import { connectorPath, KINDS, labelOf, listConnectors, type Connector } from './connectors';
   import SyncDialog from './SyncDialog.svelte';
 
   const list = liveResource(listConnectors);
 
-  const edit = (connector?: Connector) =>
-    openDialog(ConnectorDialog, {
+  const edit = async (connector?: Connector) =>
+    openDialog((await import('./ConnectorDialog.svelte')).default, {
       connector,
       directories: list.value?.Connectors.filter((it) => it.Settings.Kind !== 'oidc') ?? [],
       site: list.value?.PublicUrl || location.origin,
