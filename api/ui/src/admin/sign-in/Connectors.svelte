@@ -26,7 +26,7 @@
   const menu = (connector: Connector) => ({
     name: labelOf(connector),
     entries: [
-      editing(() => edit(connector)),
+      editing(() => void edit(connector)),
       { label: t`Synchronise`, icon: 'retry', run: () => openDialog(SyncDialog, { connector }) },
       asking({
         label: t`Delete connector`,
