@@ -77,12 +77,12 @@ mod tests {
 
     fn called_skep(folder: &Path) -> Child {
         let program = folder.join("skep");
-        // Run a shell under the name `skep` that loops until SIGTERM.
+        // Run a shell under the name `skep` that waits for input. It starts no child, which would
+        // have its command line for a moment, and it ends with a test that has failed.
         symlink("/bin/sh", &program).expect("the folder is writable");
         let script = folder.join("script");
-        fs::write(&script, "trap 'exit 0' TERM; while :; do sleep 0.05; done\n")
-            .expect("the folder is writable");
-        Command::new(program).arg(script).stdin(Stdio::null()).spawn().expect("a shell starts")
+        fs::write(&script, "trap 'exit 0' TERM; read line\n").expect("the folder is writable");
+        Command::new(program).arg(script).stdin(Stdio::piped()).spawn().expect("a shell starts")
     }
 
     #[test]
@@ -91,9 +91,10 @@ mod tests {
         let other = tempfile::tempdir().expect("a temporary folder can be created");
         let mut child = called_skep(ours.path());
         let pid = i32::try_from(child.id()).expect("process ids are small");
+        // Waiting for the child would close its input, and so end it without the signal.
+        let _input = child.stdin.take();
         let started = Instant::now();
-        // Retry for a while: between fork and exec, the shell's children have the same command line
-        // as the shell, and so are found too.
+        // The kernel shows a new process's command line only after a moment.
         while of_folder(ours.path()) != [pid] && started.elapsed() < Duration::from_secs(10) {
             thread::sleep(POLL);
         }
